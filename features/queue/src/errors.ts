@@ -8,7 +8,12 @@ export const queueCodes = {
     todo: 'Export it from the jobs module: export const NAME = queue().',
   },
   unknown_job: { says: 'no node of the queue has this job', todo: 'Correct its name, or deploy the job first.' },
-  full: { says: 'the queue is full', todo: 'Try again later, add nodes, or raise maxJobs or maxBytes.' },
+  full: {
+    says: 'the queue is full',
+    todo: 'Try again later, retry or remove failed jobs, add nodes, or raise maxJobs or maxBytes.',
+  },
+  id_taken: { says: 'a job of another name has this id', todo: "Put the job's name into its id." },
+  deadlock: { says: 'the wait could never end', todo: 'Do not wait for that job, or give it another unique name.' },
   not_found: { says: 'the queue does not have the job', todo: 'Check the id, or keep finished jobs for longer.' },
   failed: { says: 'the job has failed', todo: 'See its attempts with get(id), and run it again with retry(id).' },
   cancelled: { says: 'the job was cancelled', todo: 'Run it again with retry(id), if you want to.' },

@@ -7,5 +7,5 @@ export { QueueError } from './errors.ts';
 export type { QueueErrorCode } from './errors.ts';
 export { prepareInbox } from './inbox/prepare.ts';
 export { later } from './later.ts';
-export type { Attempt, JobState, JobSummary, QueueStats } from './protocol.ts';
+export type { Attempt, FailedJob, JobState, JobSummary, LogLine, QueueStats } from './protocol.ts';
 export type { ScheduleOptions } from './schedule-options.ts';

@@ -9,7 +9,7 @@ export interface JobOptions extends Retrying {
   readonly key?: string | number | bigint | undefined;
   /** 0 to 255. Higher ones start first. Default 128. */
   readonly priority?: number | undefined;
-  /** A name, or a name with its rules. While a job of this name waits or runs, a second one is not added. Default: none. */
+  /** A name, or a name with its rules. While the same job with this name waits or runs, a second one is not added. Another job is, and runs afterwards. Default: none. */
   readonly unique?: string | number | bigint | Unique | undefined;
 }
 
@@ -45,6 +45,7 @@ export const retryingRules: Rules<Retrying> = {
   crashes: orInfinity(anInteger(1)),
   backoff: { ...anObject, is: 'an object like { first: 1_000, max: 60_000 }' },
   timeout: orInfinity(milliseconds(1, maxTimerMs)),
+  onFailed: { ...aName, is: 'the name of a job' },
 };
 
 export const jobRules: Rules<JobOptions> = {
@@ -70,10 +71,19 @@ export function checkWithin(
 }
 
 /** Extracts the retry options from options that have passed their rules. Undefined: there are none. @throws ClusterError `bad_options` */
-export function retryingOf({ attempts, crashes, backoff, timeout }: Retrying, of: string): Retrying | undefined {
-  if ((attempts ?? crashes ?? backoff ?? timeout) === undefined) return undefined;
+export function retryingOf(
+  { attempts, crashes, backoff, timeout, onFailed }: Retrying,
+  of: string,
+): Retrying | undefined {
+  if ((attempts ?? crashes ?? backoff ?? timeout ?? onFailed) === undefined) return undefined;
   checkWithin(backoff, { first: milliseconds(0), max: milliseconds(0) }, { of, within: 'backoff.', needed: ['first'] });
-  return { attempts, crashes, backoff: backoff && { first: backoff.first, max: backoff.max }, timeout };
+  return {
+    attempts,
+    crashes,
+    backoff: backoff && { first: backoff.first, max: backoff.max },
+    timeout,
+    ...(onFailed && { onFailed }),
+  };
 }
 
 /** Turns options that have passed `jobRules` into the fields of a new job. @throws ClusterError `bad_options` */

@@ -38,9 +38,45 @@ export interface Retrying {
   readonly backoff?: { readonly first: number; readonly max?: number | undefined } | undefined;
   /** Milliseconds after which an attempt is killed. Default: none. */
   readonly timeout?: number | undefined;
+  /**
+   * The name of a job that is added when this one has failed for good. It gets a `FailedJob`, and triggers no `onFailed` itself. Default: none.
+   * @example
+   * onFailed: 'tellSupport'
+   */
+  readonly onFailed?: string | undefined;
 }
 
-/** Jobs with the same `name` do not pile up, and never run at the same time. */
+/** The argument of the job that `onFailed` names. */
+export interface FailedJob<Args = unknown> {
+  readonly id: string;
+  readonly job: string;
+  readonly args: Args;
+  readonly error: AttemptError;
+}
+
+/** A queued job that adds or awaits others: `QUEUE/ID`, and within its own queue `/ID`. */
+export type ParentName = string;
+
+/** A line of `ctx.log`. */
+export interface LogLine {
+  /** Milliseconds since the epoch. */
+  readonly at: number;
+  readonly message: string;
+  /** As plain data, or as text if they are large. */
+  readonly fields?: unknown;
+}
+
+/** What an attempt has reported since the queue last confirmed that. `count`: of all its lines so far, so that none is stored twice. */
+export interface Report {
+  readonly progress: Uint8Array | undefined;
+  readonly lines: readonly LogLine[];
+  readonly count: number;
+}
+
+/** The urgency of a job for which a caller waits while a service shuts down. Those that queued jobs wait for have 1 or more. */
+export const callerUrgency = 0.5;
+
+/** Jobs with the same `name` never run at the same time, and those of one function do not pile up. */
 export interface Unique {
   readonly name: string;
   /**
@@ -72,6 +108,10 @@ export interface NewJob {
   readonly retrying?: Retrying | undefined;
   /** The span that has added it. */
   readonly carrier?: Carrier | undefined;
+  /** The caller has chosen the id. */
+  readonly isOwnId?: true;
+  /** The queued job that has added it. */
+  readonly parent?: ParentName | undefined;
 }
 
 /** A sender has one message in flight, and numbers them. The queue answers a repeated message as before. */
@@ -97,6 +137,10 @@ export interface AttemptError {
   readonly code?: string | undefined;
   /** Includes the stacks of its causes. */
   readonly stack?: string | undefined;
+  /** Its cause as plain data, or as text if that is large. */
+  readonly cause?: unknown;
+  /** The error has ruled out further attempts. */
+  readonly final?: true;
 }
 
 /** One start of a job. */
@@ -133,6 +177,7 @@ export interface PackedInfo extends JobSummary {
   readonly args: Uint8Array | true;
   readonly result: Uint8Array | true | undefined;
   readonly progress: Uint8Array | undefined;
+  readonly logs?: readonly LogLine[] | undefined;
   /** Differs after each change. */
   readonly version: string;
 }
@@ -154,7 +199,7 @@ export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly renamedTo?: string;
   /** For how many milliseconds the job that has been due longest has waited. */
   readonly oldest: number;
-  /** Of arguments and results in the queue's memory. */
+  /** Of the arguments and results that the queue keeps. */
   readonly bytes: number;
   /** The nodes that process the queue now. Those of different copies of a service may have the same name. */
   readonly nodes: readonly { readonly node: string; readonly running: number }[];
@@ -209,8 +254,26 @@ export interface EventsPage {
 /** For the first of the ids that were asked for, as many as fit into a message. */
 export type FinishedAnswer = readonly (PackedInfo | 'open' | 'unknown')[];
 
+/** An attempt begins or ceases to wait for these jobs. Answered with its chain. */
+export interface WaitQuestion {
+  readonly op: 'wait';
+  readonly parent: ParentName;
+  readonly fence: number;
+  readonly begun: readonly string[];
+  readonly ended: readonly string[];
+  /** To its own queue: whether it waits for a job of another one. */
+  readonly waitsElsewhere?: boolean;
+  /** To another queue: the parent and all jobs that wait for it, as its own queue has answered. */
+  readonly chain?: readonly ParentName[];
+}
+
 /** Reads and commands of a queue handle. Each is idempotent. */
 export type Question =
+  /** Like the handler `add`, for jobs with fields that a queue of 0.6 would ignore. That refuses the question. */
+  | ({ readonly op: 'add' } & AddMessage)
+  | WaitQuestion
+  /** These parents in other queues have finished. */
+  | { readonly op: 'release'; readonly parents: readonly (readonly [name: ParentName, isCancelled: boolean])[] }
   | { readonly op: 'get' | 'cancel' | 'remove'; readonly id: string }
   /** Only if the job's `runAt` is still this one. */
   | { readonly op: 'run-now'; readonly id: string; readonly runAt: number }
@@ -223,7 +286,8 @@ export type Question =
       readonly name: string;
       readonly spec: ScheduleSpec | undefined;
     }
-  | { readonly op: 'finished'; readonly ids: readonly string[] }
+  /** `isInquiry`: the caller does not wait for the others. */
+  | { readonly op: 'finished'; readonly ids: readonly string[]; readonly isInquiry?: true }
   | EventsQuestion
   /** `failedAt`: only if the job's `endedAt` is still this one. */
   | { readonly op: 'retry'; readonly jobs: readonly (readonly [id: string, failedAt: number])[] }
@@ -239,7 +303,7 @@ export type Outcome =
   | { readonly is: 'failed'; readonly error: AttemptError; readonly isFinal?: boolean }
   | { readonly is: 'crashed'; readonly error: AttemptError }
   /** The job has asked for it. */
-  | { readonly is: 'later'; readonly ms: number }
+  | { readonly is: 'later'; readonly ms: number; readonly holds?: 'key' | 'queue' }
   /** The runner has killed it: for a cancel, a drain, or the end of its lease. */
   | { readonly is: 'interrupted' }
   /** It never began, so it leaves no trace. */
@@ -249,6 +313,7 @@ export interface Ended {
   readonly id: string;
   readonly fence: number;
   readonly outcome: Outcome;
+  readonly report?: Report;
 }
 
 /**
@@ -280,6 +345,10 @@ export interface WorkMessage {
   /** With results of at most `inlineBytes`. Larger ones go to the handler `end`, one at a time. */
   readonly ended: readonly Ended[];
   readonly progress: readonly (readonly [id: string, fence: number, value: Uint8Array])[];
+  /** The log lines of attempts that go on. */
+  readonly logs?: readonly (readonly [id: string, fence: number, lines: readonly LogLine[], count: number])[];
+  /** It is about to leave, and takes only jobs of at least this urgency. */
+  readonly minUrgency?: number;
   /** Earlier runners of this node, whose jobs are surely dead. */
   readonly dead?: readonly string[] | undefined;
   /** The runners in `dead` whose service exited on purpose. That does not count as a crash of their jobs. */
@@ -314,6 +383,10 @@ export interface WorkAnswer {
   readonly places?: number | undefined;
   /** The fences of attempts that were cancelled, or that the queue has given up. */
   readonly kill: readonly number[];
+  /** The queue follows `holds` and `minUrgency`. One of 0.6 does not. */
+  readonly knowsUrgency?: true;
+  /** Jobs of other queues that have children here. The runner finds out which have finished. */
+  readonly parents?: readonly ParentName[];
   /** For the health of the runner's node. */
   readonly inboxError?: string | undefined;
 }

@@ -2,7 +2,7 @@
 import { ClusterError } from '@muster/base';
 import { ValueCodec, withConversion } from '@muster/rexi';
 import { isHoldToken, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
-import { maxValueBytes } from './protocol.ts';
+import { inlineBytes, maxValueBytes, type FailedJob } from './protocol.ts';
 
 let codec: ValueCodec | undefined;
 
@@ -13,6 +13,27 @@ let codec: ValueCodec | undefined;
 export function packValue(value: unknown, root: string): Uint8Array {
   return withConversion(true, () => (codec ??= lastingCodec()).pack(value, root));
 }
+
+/** Builds the packed argument of a job that `onFailed` names. References in `args` pass through unresolved. */
+export function packFailure(failure: Omit<FailedJob, 'args'>, args: Uint8Array | undefined): Uint8Array {
+  const keys = new Map<object, string>();
+  const decode = (key: string): object => {
+    const reference = new UnresolvedReference();
+    keys.set(reference, key);
+    return reference;
+  };
+  const refs = { decode, encode: (value: object) => keys.get(value) };
+  const passing = new ValueCodec({ refs, limits: { bytes: maxValueBytes + inlineBytes } });
+  try {
+    return passing.pack({ ...failure, args: args && passing.unpack(args) });
+  } catch {
+    // The job may have failed because its arguments cannot be read.
+    return passing.pack({ ...failure, args: undefined });
+  }
+}
+
+// oxlint-disable-next-line no-extraneous-class -- the codec asks its hook only about instances of classes
+class UnresolvedReference {}
 
 function lastingCodec(): ValueCodec {
   // Nothing is unpacked here, so no reference is resolved.

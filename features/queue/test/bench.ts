@@ -31,6 +31,10 @@ export class Bench {
   link: 'up' | 'down' | 'one way' = 'up';
   /** Whether large values are gone, as from a store that evicts. */
   hasLostValues = false;
+  /** By how many ms the time of day is wrong. */
+  offset = 0;
+  /** Whether the queue refuses the questions that one of 0.6 does not know. */
+  isOld = false;
   /** The messages that the handle has sent, by their handlers. */
   readonly sent: string[] = [];
   readonly #epoch: number;
@@ -38,21 +42,28 @@ export class Bench {
   #snapshot: Snapshot | undefined;
   #log: (readonly Fact[])[] = [];
   #activation = 0;
+  #handles = 0;
 
   constructor(options: QueueOptions = {}, start = '2027-01-01T00:00:00Z') {
     this.#epoch = Date.parse(start);
     this.#options = options;
     this.restart();
-    this.queue = new Queues({
+    this.queue = this.queueIn(undefined);
+  }
+
+  /** The handle that the job of this attempt has, or else a service. */
+  queueIn(attempt: Start | undefined): Queue {
+    return new Queues({
       clock: this.clock,
-      entropy: seededEntropy('handle'),
+      entropy: seededEntropy(attempt === undefined ? 'handle' : `handle ${(this.#handles += 1)}`),
       actor: () => ({ call: (handler, message) => this.#call(handler, copy(message) as never) }),
       unpack: (bytes) => codec.unpack(bytes),
+      queued: attempt && { ...attempt, queue: 'uploads' },
     }).get('uploads');
   }
 
   get now(): number {
-    return this.#epoch + this.clock.now();
+    return this.#epoch + this.clock.now() + this.offset;
   }
 
   /** Ends the activation of the queue. Time may pass before `restart`. */
@@ -110,7 +121,8 @@ export class Bench {
     this.sent.push(handler);
     if (this.link === 'down') throw new ClusterError('down', 'The session is lost.');
     if (handler === 'value' && this.hasLostValues) return { refused: 'lost', detail: 'key' };
-    const { id, of } = message as { id: string; of: string };
+    const { id, of, op } = message as { id: string; of: string; op: string };
+    if (this.isOld && ['add', 'wait', 'release'].includes(op)) return { refused: 'unsupported', detail: op };
     const job = this.table.find(id);
     const answer = await (handler === 'value'
       ? valueOf((of === 'args' ? job!.args : job!.history!.result) as string)

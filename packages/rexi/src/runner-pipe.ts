@@ -59,7 +59,9 @@ export type ToRunner =
     }
   /** Answered with `seen`. */
   | { readonly do: 'look'; readonly serial: number; readonly question: QueueRequest }
-  /** Takes no more jobs, and kills those that still run after `ms`. Answered with `finished`. */
+  /** From now on, takes only jobs that somebody waits for. */
+  | { readonly do: 'wind-down' }
+  /** Takes only jobs that queued jobs wait for, and kills those that still run after `ms`. Answered with `finished`. */
   | { readonly do: 'finish'; readonly ms: number }
   /** The attempt will not begin before the runner says `permitted`. `isReady`: it has its executor. */
   | { readonly do: 'hold'; readonly queue: string; readonly fence: number; readonly isReady: boolean }

@@ -23,6 +23,7 @@ import { QueueOwner, type InboxJob } from '../state/queue-owner.ts';
 import type { Fact } from '../state/facts.ts';
 import type { Settings } from '../state/settings.ts';
 import type { Table } from '../state/table.ts';
+import { packFailure } from '../values.ts';
 import type { QueueOptions } from './declaration.ts';
 import { QueueMetrics } from './metrics.ts';
 import { Handover } from './handover.ts';
@@ -204,7 +205,9 @@ export class QueueActivation {
     const job = this.#table.find(id);
     const value = of === 'args' ? job?.args : job?.history?.result;
     if (value === undefined) return { refused: 'not_found', detail: 'it has just been removed' };
-    return this.#values.read(value);
+    const bytes = await this.#values.read(value);
+    const failure = of === 'args' ? job?.retrying?.failure : undefined;
+    return failure === undefined || 'refused' in bytes ? bytes : packFailure(failure, bytes);
   }
 
   async close(): Promise<void> {

@@ -8,7 +8,7 @@ import { checkInbox } from '../inbox/prepare.ts';
 import type { Retrying } from '../protocol.ts';
 import type { Keeping, Rate, Settings } from '../state/settings.ts';
 import { specOf, type ScheduleOptions } from '../schedule-options.ts';
-import { scheduleOf } from '../state/cron.ts';
+import { checkPattern, scheduleOf } from '../state/cron.ts';
 
 /** Options of `queue`. Those for retries are the defaults of its jobs. */
 export interface QueueOptions extends Retrying {
@@ -24,11 +24,11 @@ export interface QueueOptions extends Retrying {
    * perKey: { concurrency: 1 } // one job at a time for each customer
    */
   readonly perKey?: { readonly concurrency?: number | undefined; readonly rate?: Rate | undefined } | undefined;
-  /** How many finished jobs stay, and for how many milliseconds. Default: 10,000 of each; completed and cancelled ones for a day, failed ones for 30. Each stays for at least 5 s, and the oldest also go above 256 MiB. */
+  /** How many finished jobs stay, and for how many milliseconds. Default: 10,000 completed and cancelled ones for a day, up to 256 MiB, and all failed ones for 30 days. Each stays for at least 5 s. */
   readonly keep?: { readonly completed?: Partial<Keeping>; readonly failed?: Partial<Keeping> } | undefined;
   /** The queue is full when this many jobs are unfinished. Default 1,000,000. */
   readonly maxJobs?: number | undefined;
-  /** The same for the bytes of their arguments, at most 16 GiB. Default 1 GiB. */
+  /** The same for the bytes of their arguments and of the failed jobs, at most 16 GiB. Default 1 GiB. */
   readonly maxBytes?: number | undefined;
   /**
    * Milliseconds for which jobs run on while their node cannot reach the queue, 1,000 to 600,000. The jobs of a lost node return that much later.
@@ -116,18 +116,20 @@ export function settingsOf(options: QueueOptions): Settings {
     crashes,
     backoff,
     timeout,
+    onFailed: options.onFailed,
     keep: {
-      completed: keepingOf(keep?.completed, 'keep.completed.', dayMs),
-      failed: keepingOf(keep?.failed, 'keep.failed.', 30 * dayMs),
+      completed: keepingOf(keep?.completed, 'keep.completed.', { count: 10_000, ms: dayMs }),
+      failed: keepingOf(keep?.failed, 'keep.failed.', { count: Infinity, ms: 30 * dayMs }),
     },
     maxJobs: options.maxJobs ?? 1_000_000,
     maxBytes: options.maxBytes ?? 2 ** 30,
     lease: options.lease ?? 20_000,
     schedules: new Map(
-      Object.entries(schedules).map(([name, schedule]) => [
-        name,
-        scheduleOf(name, specOf(name, schedule, `schedules.${name}.`)),
-      ]),
+      Object.entries(schedules).map(([name, schedule]) => {
+        const spec = specOf(name, schedule, `schedules.${name}.`);
+        checkPattern(name, spec);
+        return [name, scheduleOf(name, spec)];
+      }),
     ),
     renamedJobs: renamedOf(options),
   };
@@ -149,9 +151,9 @@ function rateOf(rate: Rate | undefined, within: string): Rate | undefined {
   return rate && { max: rate.max, ms: rate.ms };
 }
 
-function keepingOf(keeping: Partial<Keeping> | undefined, within: string, ms: number): Keeping {
+function keepingOf(keeping: Partial<Keeping> | undefined, within: string, usual: Keeping): Keeping {
   checkWithin(keeping, { count: orInfinity(anInteger(0)), ms: orInfinity(milliseconds(0)) }, { of, within });
-  return { count: keeping?.count ?? 10_000, ms: keeping?.ms ?? ms };
+  return { count: keeping?.count ?? usual.count, ms: keeping?.ms ?? usual.ms };
 }
 
 function renamedOf({ renamedJobs = {} }: QueueOptions): Settings['renamedJobs'] {

@@ -4,7 +4,7 @@ import { messageBytes, type GiveAnswer, type GiveQuestion, type WorkMessage } fr
 import { isTimed, type Job } from '../state/job.ts';
 import type { InboxJob, QueueOwner } from '../state/queue-owner.ts';
 import type { Table } from '../state/table.ts';
-import { packValue } from '../values.ts';
+import { packFailure, packValue } from '../values.ts';
 import type { LargeValues } from './large-values.ts';
 
 const maxJobs = 500;
@@ -62,14 +62,15 @@ export class Handover {
         ? { id, job: name, key, args: packValue(undefined, 'args'), problem: 'The store has lost its arguments.' }
         : undefined;
     const problem = history?.finished && ((history.error ?? history.attempts.at(-1)?.error)?.message ?? '');
+    const { failure, ...options } = retrying ?? {};
     const at = isTimed(job) ? runAt : undefined;
     return {
       id,
       job: name,
-      args,
+      args: failure === undefined ? args : packFailure(failure, args),
       key,
       priority,
-      retrying,
+      retrying: retrying && options,
       at,
       ...(carrier && { carrier }),
       problem,

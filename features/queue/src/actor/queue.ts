@@ -72,10 +72,11 @@ const handlers: {
   ) => Promise<ReturnType<Handlers[Name]>>;
 } = {
   add: async ({ activation }, message) => activation.add(message),
-  ask: async ({ activation }, question, { signal }) =>
-    question.op === 'stats'
-      ? activation.stats()
-      : activation.about('id' in question ? question.id : undefined, () => activation.owner.ask(question, signal)),
+  ask: async ({ activation }, question, { signal }) => {
+    if (question.op === 'stats') return activation.stats();
+    if (question.op === 'add') return activation.add(question);
+    return activation.about('id' in question ? question.id : undefined, () => activation.owner.ask(question, signal));
+  },
   watch: async ({ activation }, message, { signal }) =>
     activation.about(message.id, () => activation.owner.watch(message, signal)),
   value: async ({ activation }, message) => activation.value(message),
@@ -143,12 +144,15 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
  */
 function onLoad(declared: Declared, name: string, jobs: readonly string[]): void {
   Object.assign(declared, { name, jobs });
-  for (const job of declared.settings.renamedJobs.values())
-    if (!jobs.includes(job))
-      throw badOptions(
-        `renamedJobs of the queue "${name}" leads to the job ${shown(job)}, which the module does not export.`,
-      );
-  for (const [schedule, { job }] of declared.settings.schedules)
+  const { renamedJobs, onFailed, schedules } = declared.settings;
+  const onFailures = [onFailed, ...Array.from(schedules.values(), ({ job }) => job.retrying?.onFailed)];
+  for (const [option, names] of Object.entries({ renamedJobs: [...renamedJobs.values()], onFailed: onFailures }))
+    for (const job of names)
+      if (job !== undefined && !jobs.includes(job))
+        throw badOptions(
+          `${option} of the queue "${name}" leads to the job ${shown(job)}, which the module does not export.`,
+        );
+  for (const [schedule, { job }] of schedules)
     if (!jobs.includes(job.job))
       throw badOptions(
         `The schedule "${schedule}" of the queue "${name}" names the job ${shown(job.job)}, which the module does not export.`,

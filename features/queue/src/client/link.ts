@@ -2,6 +2,7 @@
 // `QueueError`.
 import { ClusterError, pause, type Carrier, type Clock, type Entropy, type ErrorCode } from '@muster/base';
 import { callWithRetry, isRetryable, untracedActor } from '@muster/actor/builtin';
+import type { Queued } from '@muster/rexi';
 import { QueueError } from '../errors.ts';
 import { actorKey, type Handlers, type Refusal } from '../protocol.ts';
 
@@ -17,6 +18,10 @@ export interface QueueHost {
   actor(kind: string, key: string): { call(handler: string, args: unknown, options: CallOptions): Promise<unknown> };
   /** The span of the job that has this handle, for a process without a tracer. */
   carrier?(): Carrier | undefined;
+  /** Aborted when the handle begins to shut down. */
+  readonly leaving?: AbortSignal;
+  /** The queued job that has this handle. */
+  readonly queued?: Queued | undefined;
   /** References in the value are bound to this cluster. */
   unpack(bytes: Uint8Array): unknown;
 }

@@ -1,11 +1,14 @@
 // Reads a summary of a queue for the dashboard and other observers.
+import { inspect } from 'node:util';
 import type { Attempt, JobSummary, QueueStats } from '../protocol.ts';
 import type { Queue } from './queue.ts';
 
-/** A job as the dashboard sees it: without values, and without its key, since keys are often customers. */
+/** A job as the dashboard sees it: without arguments and result, and without its key, since keys are often customers. */
 export type SeenJob = Omit<JobSummary, 'key' | 'priority' | 'error'> & {
   readonly error: string;
   readonly attempts?: readonly Attempt[];
+  readonly progress?: string | undefined;
+  readonly logs?: readonly { readonly at: number; readonly text: string }[] | undefined;
 };
 
 export interface QueueOverview {
@@ -23,7 +26,13 @@ export async function overviewOf(
 ): Promise<QueueOverview> {
   if (id !== undefined) {
     const job = await queue.get(id);
-    return { jobs: job === undefined ? [] : [{ ...seen(job), attempts: job.attempts }] };
+    if (job === undefined) return { jobs: [] };
+    const progress = job.progress === undefined ? undefined : textOf(job.progress);
+    const logs = job.logs.map(({ at, message, fields }) => ({
+      at,
+      text: fields ? `${message} ${textOf(fields)}` : message,
+    }));
+    return { jobs: [{ ...seen(job), attempts: job.attempts, progress, logs }] };
   }
   const jobs: SeenJob[] = [];
   const filter = { state: (state ?? 'failed') as JobSummary['state'], newest: true, limit: state ? 100 : 10 };
@@ -32,6 +41,8 @@ export async function overviewOf(
   const stats = await queue.stats();
   return { jobs, stats: { ...stats, schedules: stats.schedules.slice(0, 100) } };
 }
+
+const textOf = (value: unknown): string => inspect(value, { depth: 6, breakLength: Infinity, compact: true });
 
 function seen({ id, job, state, addedAt, runAt, endedAt, error }: JobSummary): SeenJob {
   return { id, job, state, addedAt, runAt, endedAt, error: error?.message ?? '' };

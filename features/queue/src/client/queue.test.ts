@@ -111,7 +111,7 @@ describe('Waiting for a job', () => {
     const seen: unknown[] = [];
     const watching = (async () => {
       for await (const { state, args, progress, result } of bench.queue.watch(id))
-        seen.push([state, args, progress ?? result]);
+        seen.push([state, args, result ?? progress]);
     })();
     await bench.clock.pass(12_000);
     const [start] = await runner.take();

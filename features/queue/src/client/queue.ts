@@ -13,8 +13,10 @@ import {
   oneOf,
   pause,
   queueAttributes,
+  reportInterruption,
   shown,
   Span,
+  whenAborted,
   type Rule,
   type Rules,
   type TraceContext,
@@ -42,6 +44,7 @@ import type {
   JobSummary,
   ListFilter,
   ListPage,
+  LogLine,
   NewJob,
   PackedInfo,
   Question,
@@ -50,6 +53,7 @@ import type {
 import { checkedName, specOf, type ScheduleOptions } from '../schedule-options.ts';
 import { packValue } from '../values.ts';
 import type { Bounds, Link } from './link.ts';
+import type { Parent } from './parent.ts';
 import { Sender } from './sender.ts';
 import { notFound, Waits } from './waits.ts';
 
@@ -63,6 +67,8 @@ export interface QueueHandleOptions {
 
 /** Options of `add`. */
 export interface AddOptions extends JobOptions {
+  /** The job's id. While the queue keeps a job with it, none is added. A number stands for its string. Default: a random one. */
+  readonly id?: string | number | bigint | undefined;
   /** Milliseconds before the job may start. A negative number counts as 0, the default. */
   readonly delay?: number | undefined;
   /** The same as a time. */
@@ -106,7 +112,7 @@ export interface ListOptions extends Filter {
 /** A job that the queue has accepted. */
 export interface Added<Result = unknown> {
   readonly id: string;
-  /** False: a job with the same `unique` name stands for it, and `id` is that job's. */
+  /** False: an earlier job stands for it, and `id` is that job's. It has the same `unique` name or `id`, or an earlier attempt of the parent has added it. */
   readonly isNew: boolean;
   /** The same as `queue.result(id)`. */
   result(options?: WaitOptions): Promise<Result>;
@@ -117,8 +123,10 @@ export interface JobInfo extends JobSummary {
   readonly args: unknown;
   /** The latest 20, oldest first. */
   readonly attempts: readonly Attempt[];
-  /** The last value of `ctx.progress`, while the job runs. */
+  /** The last value of `ctx.progress` that had at most 64 KiB. */
   readonly progress: unknown;
+  /** The latest 100 lines of `ctx.log` from all attempts, up to 32 KiB, oldest first. */
+  readonly logs: readonly LogLine[];
   readonly result: unknown;
 }
 
@@ -128,7 +136,7 @@ export interface QueuedJob<Args = unknown, Result = unknown> {
    * Adds the job. When this resolves, the queue's log has it.
    * @example
    * const { id } = await queue.jobs.thumbnail.add({ file }, { key: customer, attempts: 5 });
-   * @throws QueueError `full`, `unknown_job`, `unavailable`; ClusterError `bad_options`, `not_serializable`
+   * @throws QueueError `full`, `unknown_job`, `id_taken`, `unavailable`; ClusterError `bad_options`, `not_serializable`
    */
   add(
     ...given: [undefined] extends [Args] ? [args?: Args, options?: AddOptions] : [args: Args, options?: AddOptions]
@@ -138,6 +146,7 @@ export interface QueuedJob<Args = unknown, Result = unknown> {
 const aSignal: Rule = { holds: (value) => typeof (value as AbortSignal)?.aborted === 'boolean', is: 'an AbortSignal' };
 const addRules: Rules<AddOptions> = {
   ...jobRules,
+  id: aKey,
   delay: { ...milliseconds(-Number.MAX_SAFE_INTEGER), is: 'milliseconds' },
   at: { holds: (value) => types.isDate(value) && !Number.isNaN(value.getTime()), is: 'a valid Date' },
   transaction: aTransaction,
@@ -169,9 +178,11 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   readonly #waits: Waits;
   #polls = 0;
   readonly #schema: string | undefined;
+  readonly #parent: Parent | undefined;
 
   /** @internal */
-  constructor(link: Link, schema?: string) {
+  constructor(link: Link, schema?: string, parent?: Parent) {
+    this.#parent = parent;
     this.#schema = schema;
     this.name = link.name;
     this.#link = link;
@@ -191,23 +202,26 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     const made = this.#newJob(job, args, options);
     const parent = activeContext();
     const carrier = parent ? undefined : this.#link.host.carrier?.();
-    const id = await (parent
+    const instead = await (parent
       ? this.#sendInSpan(made, options, parent)
       : this.#send(carrier ? { ...made, carrier } : made, options));
+    const id = instead ?? made.id;
     const result = (wait?: WaitOptions): Promise<unknown> => this.result(id, wait);
     // The rest is plain data, which a job or a request handler can return.
-    return Object.defineProperty({ id, isNew: id === made.id }, 'result', { value: result }) as Added;
+    return Object.defineProperty({ id, isNew: instead === undefined }, 'result', { value: result }) as Added;
   }
 
-  #send(job: NewJob, { transaction }: AddOptions): Promise<string> {
-    return transaction ? insertJob(transaction, this.name, job, this.#schema) : this.#sender.add(job);
+  /** Resolves with the id of an existing job that stands for this one, if any. */
+  #send(job: NewJob, { transaction }: AddOptions): Promise<string | undefined> {
+    if (!transaction) return this.#sender.add(job);
+    return insertJob(transaction, this.name, job, this.#schema).then(() => undefined);
   }
 
-  async #sendInSpan(job: NewJob, options: AddOptions, parent: TraceContext): Promise<string> {
+  async #sendInSpan(job: NewJob, options: AddOptions, parent: TraceContext): Promise<string | undefined> {
     const span = new Span(`send ${this.name}`, 'producer', parent, queueAttributes('send', this.name, job.job, job.id));
     try {
       const id = await span.run(() => this.#send({ ...job, carrier: carrierOf(span.context) }, options));
-      span.set({ 'messaging.message.id': id });
+      span.set({ 'messaging.message.id': id ?? job.id });
       return id;
     } catch (error) {
       span.fail((error as QueueError).code, messageOf(error), error);
@@ -222,7 +236,16 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     checkOptions(options, addRules, { of: 'add' });
     const [delay, at] = [options.delay && Math.max(0, options.delay), options.at];
     const fields = fieldsOf(options, 'add');
-    return { id: this.#sender.newId(), job, args: packValue(args, 'args'), delay, at: at?.getTime(), ...fields };
+    const { id, transaction } = options;
+    if (id !== undefined && transaction !== undefined)
+      throw new ClusterError(
+        'bad_options',
+        'In a transaction, add cannot check an id. Use unique, or store the id that add returns.',
+      );
+    const ids = id === undefined ? { id: this.#sender.newId() } : { id: String(id), isOwnId: true as const };
+    const made = { ...ids, job, args: packValue(args, 'args'), delay, at: at?.getTime(), ...fields };
+    // A transaction decides for itself whether its job exists.
+    return this.#parent === undefined || transaction ? made : this.#parent.childOf(this.name, made);
   }
 
   /** The job with its state, progress, attempts and result. Undefined: it was never added, or has been removed. */
@@ -232,12 +255,14 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /**
-   * Waits until the job has finished, through all its attempts, and returns its result.
-   * @throws QueueError `failed` with the job's last error as its cause, `cancelled`, `not_found`, `timeout`, `unavailable`;
+   * Waits until the job has finished, through all its attempts, and returns its result. A queued job lends its slot meanwhile.
+   * @throws QueueError `failed` with the job's last error as its cause, `cancelled`, `not_found`, `timeout`, `deadlock`, `unavailable`;
    * ClusterError `not_serializable` if the job has completed, but its result could not be stored
    */
   async result(id: string, options: WaitOptions = {}): Promise<unknown> {
-    const { state, result, error } = await this.#finished(id, options);
+    checkOptions(options, waitRules, { of: 'a wait for a job' });
+    const wait = (): Promise<PackedInfo> => this.#finished(id, options);
+    const { state, result, error } = await (this.#parent?.waiting(this.#link, checkedId(id), wait) ?? wait());
     if (state === 'completed' && error !== undefined) throw new ClusterError('not_serializable', error.message);
     if (state === 'completed') return this.#value(id, 'result', result);
     if (state === 'cancelled') throw new QueueError('cancelled', error?.message ?? '', { id });
@@ -246,17 +271,22 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /**
-   * Yields the job now and after each change of its state or progress, until it has finished. A slow reader gets the newest.
+   * Yields the job now and after each change of its state or progress, until it has finished or `cluster.shutdown` begins. A slow reader gets the newest.
    * @example
    * for await (const { state, progress } of queue.watch(id)) console.log(state, progress);
    * @throws QueueError `not_found`, `timeout`, `unavailable`
    */
   async *watch(id: string, options: WaitOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
-    const next = this.#watcher(id, options);
+    checkOptions(options, waitRules, { of: 'a wait for a job' });
+    using reader = this.#reader(options.signal);
+    const next = this.#watcher(id, { ...options, signal: reader.signal });
     // Large arguments are not fetched for each progress. Until the job starts, `unique` can replace them, also within one millisecond.
     let started: JobInfo | undefined;
     for (let after = ''; ;) {
-      const packed = await next(after);
+      const packed = await next(after).catch((error: unknown) => {
+        if (this.#link.host.leaving?.aborted !== true) throw error;
+      });
+      if (packed === undefined) return reportInterruption();
       if (packed.version !== after) {
         const info = await this.#unpacked(packed, started?.addedAt === packed.addedAt ? started : undefined);
         if (info.state === 'running') started = { ...info };
@@ -265,6 +295,14 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
       if (packed.endedAt !== undefined) return;
       after = packed.version;
     }
+  }
+
+  /** The signal of a reader: the caller's own, and the beginning of a shutdown, which no reader may hold up. */
+  #reader(own: AbortSignal | undefined): Disposable & { readonly signal: AbortSignal } {
+    const end = new AbortController();
+    const signals = [own, this.#link.host.leaving].filter((one) => one !== undefined);
+    const listeners = signals.map((one) => whenAborted(one, () => end.abort(one.reason)));
+    return { signal: end.signal, [Symbol.dispose]: () => listeners.forEach((forget) => forget()) };
   }
 
   /**
@@ -334,7 +372,10 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
    * @throws QueueError `unknown_job`, `unavailable`; ClusterError `bad_options`, also if the jobs module declares this name
    */
   async schedule(name: string, options: ScheduleOptions): Promise<void> {
-    throwIfAny(await this.#ask({ op: 'schedule', name, spec: specOf(name, options) }));
+    const spec = specOf(name, options);
+    // A queue of 0.6 would ignore the option, and refuses this question.
+    if (options.onFailed !== undefined) await this.#ask({ op: 'release', parents: [] });
+    throwIfAny(await this.#ask({ op: 'schedule', name, spec }));
   }
 
   /** Removes a schedule that `schedule` has created, if it exists. The jobs that it has added stay. */
@@ -343,7 +384,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /**
-   * Yields each job when it is added, begins, goes back to wait, or finishes: from this call on, until the cluster handle closes.
+   * Yields each job when it is added, begins, goes back to wait, or finishes: from this call on, until the cluster handle closes or begins to shut down.
    * It outlasts outages. After one, or when far behind, it yields the present state of the kept jobs that were added or have finished meanwhile.
    * @example
    * for await (const { id, error } of queue.events({ state: 'failed' })) console.error(id, error.message);
@@ -352,9 +393,13 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     checkOptions(options, { ...filterRules, signal: aSignal }, { of: 'events' });
     const { state, job, key, signal } = options;
     const question = { op: 'events', state, job, key: key?.toString(), ms: Infinity } as const;
-    const read = (after?: Cursor): Promise<EventsPage> =>
-      this.#link.send('ask', { ...question, after }, { signal, until: after && Infinity }) as Promise<EventsPage>;
-    const isOver = (): boolean => signal?.aborted === true;
+    const read = async (after?: Cursor): Promise<EventsPage> => {
+      using reader = this.#reader(signal);
+      const bounds = { signal: reader.signal, until: after && Infinity };
+      return (await this.#link.send('ask', { ...question, after }, bounds)) as EventsPage;
+    };
+    const { leaving } = this.#link.host;
+    const isOver = (): boolean => signal?.aborted === true || leaving?.aborted === true;
     const first = read();
     first.catch(() => undefined);
     return (async function* () {
@@ -363,6 +408,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
       } catch (error) {
         if (!isOver() && (error as ClusterError).code !== 'closed') throw error;
       }
+      if (leaving?.aborted === true) reportInterruption();
     })();
   }
 
@@ -420,7 +466,6 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   /** Returns a function that waits for a change of the job, or for some seconds. */
   #watcher(id: string, options: WaitOptions): (after?: string) => Promise<PackedInfo> {
     checkedId(id);
-    checkOptions(options, waitRules, { of: 'a wait for a job' });
     const { signal, timeout = Infinity } = options;
     const { host, timeout: patience } = this.#link;
     const end = host.clock.now() + timeout;
@@ -447,7 +492,13 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     };
     const args = known ? known.args : await this.#value(id, 'args', packed.args).catch(unlessLost);
     const progress = packed.progress && this.#link.host.unpack(packed.progress);
-    return { ...packed, args, progress, result: await this.#value(id, 'result', packed.result) };
+    return {
+      ...packed,
+      args,
+      progress,
+      logs: packed.logs ?? [],
+      result: await this.#value(id, 'result', packed.result),
+    };
   }
 
   async #value(id: string, of: 'args' | 'result', packed: Uint8Array | true | undefined): Promise<unknown> {

@@ -4,17 +4,22 @@ import { aSchema } from '../inbox/insert.ts';
 import { milliseconds, orInfinity } from '../job-options.ts';
 import { workHandler } from '../protocol.ts';
 import { Link, type QueueHost } from './link.ts';
+import { Parent } from './parent.ts';
 import { Queue, type QueueHandleOptions } from './queue.ts';
 
+const defaultTimeout = 30_000;
 const rules = { timeout: orInfinity(milliseconds(1)), schema: aSchema };
 
 /** Creates the queue handles of one service or job. Handles of one name share their messages, so callers need not keep one. */
 export class Queues {
   readonly #host: QueueHost;
   readonly #handles: Map<string, Queue> = new Map();
+  readonly #parent: Parent | undefined;
 
   constructor(host: QueueHost) {
     this.#host = host;
+    const { queued } = host;
+    this.#parent = queued && new Parent(queued, () => new Link(host, queued.queue, defaultTimeout));
   }
 
   /** @throws ClusterError `bad_options` */
@@ -22,9 +27,10 @@ export class Queues {
     if (typeof name !== 'string' || !/^[^./]+$/.test(name))
       throw new ClusterError('bad_options', `A queue has the name of its export, like 'uploads'; got ${shown(name)}.`);
     checkOptions(options, rules, { of: 'cluster.queue' });
-    const { timeout = 30_000, schema } = options;
+    const { timeout = defaultTimeout, schema } = options;
     const known = `${name}/${timeout}/${schema ?? ''}`;
-    if (!this.#handles.has(known)) this.#handles.set(known, new Queue(new Link(this.#host, name, timeout), schema));
+    if (!this.#handles.has(known))
+      this.#handles.set(known, new Queue(new Link(this.#host, name, timeout), schema, this.#parent));
     return this.#handles.get(known) as Queue;
   }
 }

@@ -1,14 +1,14 @@
 // Batches the jobs that a queue handle adds into messages, and gives each job its id.
 import { QueueError } from '../errors.ts';
-import { messageBytes, type NewJob } from '../protocol.ts';
+import { messageBytes, type AddAnswer, type NewJob } from '../protocol.ts';
 import { refused, type Link } from './link.ts';
 
 interface Waiting {
   readonly job: NewJob;
   /** When its caller gives up, if the queue cannot be reached. */
   readonly until: number;
-  /** Called with the job's id, or with that of an existing job of the same unique name. */
-  readonly resolve: (id: string) => void;
+  /** Called with the id of an existing job that stands for this one, if any. */
+  readonly resolve: (instead: string | undefined) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -44,7 +44,8 @@ export class Sender {
     return id;
   }
 
-  add(job: NewJob): Promise<string> {
+  /** Resolves with the id of an existing job that stands for this one. Undefined: it is new. */
+  add(job: NewJob): Promise<string | undefined> {
     const { host, timeout } = this.#link;
     return new Promise((resolve, reject) => {
       this.#waiting.push({ job, until: host.clock.now() + timeout, resolve, reject });
@@ -75,18 +76,18 @@ export class Sender {
   }
 
   async #send(all: readonly Waiting[]): Promise<void> {
-    const message = {
-      sender: (this.#name ??= this.newId()),
-      serial: (this.#serial += 1),
-      jobs: all.map(({ job }) => job),
-    };
     // A long backlog is no reason to give up while the queue answers.
     const until = this.#isAway ? all.at(-1)?.until : undefined;
     try {
-      const others = new Map(await this.#link.send('add', message, { until }));
-      for (const [at, { job, resolve, reject }] of all.entries()) {
-        const instead = others.get(at) ?? job.id;
-        if (typeof instead === 'string') resolve(instead);
+      const others = new Map(
+        await this.#deliver(
+          all.map(({ job }) => job),
+          until,
+        ),
+      );
+      for (const [at, { resolve, reject }] of all.entries()) {
+        const instead = others.get(at);
+        if (typeof instead !== 'object') resolve(instead);
         else reject(refused(instead));
       }
       this.#isAway = false;
@@ -98,6 +99,30 @@ export class Sender {
       for (const { job, reject } of [...all, ...late]) reject(withJobId(job, error));
     }
   }
+
+  async #deliver(jobs: readonly NewJob[], until: number | undefined): Promise<AddAnswer> {
+    const message = { sender: (this.#name ??= this.newId()), serial: (this.#serial += 1), jobs };
+    if (!jobs.some((job) => job.parent !== undefined || optionAfter06(job) !== undefined))
+      return this.#link.send('add', message, { until });
+    try {
+      return (await this.#link.send('ask', { op: 'add', ...message }, { until })) as AddAnswer;
+    } catch (error) {
+      if (!(error instanceof QueueError && error.code === 'unsupported')) throw error;
+    }
+    // A queue of 0.6 takes children as ordinary jobs, but would ignore those options.
+    const plain = jobs.filter((job) => optionAfter06(job) === undefined);
+    const answer = new Map(await this.#link.send('add', { ...message, jobs: plain }, { until }));
+    return jobs.flatMap((job, at) => {
+      const option = optionAfter06(job);
+      const instead = option ? ({ refused: 'unsupported', detail: option } as const) : answer.get(plain.indexOf(job));
+      return instead === undefined ? [] : [[at, instead] as const];
+    });
+  }
+}
+
+function optionAfter06({ isOwnId, retrying }: NewJob): string | undefined {
+  if (isOwnId) return 'the option id';
+  return retrying?.onFailed === undefined ? undefined : 'the option onFailed';
 }
 
 /** Adds the job's id to an `unavailable` error, so that the caller can check later whether the job was added. */

@@ -144,8 +144,8 @@ function jobOf([given, name, options, packed, age]: Row): InboxJob {
   try {
     if (!isPacked) throw new Error('its arguments are no packed value');
     const { key, priority, unique, retrying, delay, at, carrier } = codec.unpack(bytesOf(options)) as NewJob;
-    const { attempts, crashes, backoff, timeout } = retrying ?? {};
-    const known = { key, priority, unique, delay, at, attempts, crashes, backoff, timeout };
+    const { attempts, crashes, backoff, timeout, onFailed } = retrying ?? {};
+    const known = { key, priority, unique, delay, at, attempts, crashes, backoff, timeout, onFailed };
     checkOptions(known, rules, { of: 'add' });
     // The delay has begun with the insert.
     const left = delay && Math.max(0, Math.ceil(delay - Math.max(0, Number(age))));

@@ -4,17 +4,18 @@
 // no job until it has heard from all peers, since it could otherwise create a second queue of the same name. It also
 // reports the death of its predecessors, moves the jobs of renamed queues, and winds down in a drain (`finish`) or when
 // its agent dies (`outlive`). `serve.ts` maps the agent's commands to these methods.
-import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
+import { systemClock as clock, systemEntropy, untraced, wallClock, within } from '@muster/base';
 import type { ConnectOptions, DirectCastEnd, DiscoveryInfo, NodeInfo, ShardMap } from '@muster/coordinator';
 import type { PlainActor } from '@muster/actor';
 import { DirectCasts } from '@muster/coordinator';
 import { RosterAdmin } from '@muster/actor';
 import { overviewOf } from '../client/overview.ts';
 import { queuesAt } from '../client/queues.ts';
-import type { Outcome } from '../protocol.ts';
+import type { Outcome, WorkAnswer } from '../protocol.ts';
 import type { RunnerPort } from '../runner/runner.ts';
-import { actorKey, maxValueBytes } from '../protocol.ts';
-import { outcomeOfError, outcomeOfValue, refusedMs } from '../runner/outcomes.ts';
+import { actorKey, callerUrgency, maxValueBytes } from '../protocol.ts';
+import { logLineOf, outcomeOfError, outcomeOfValue, refusedMs } from '../runner/outcomes.ts';
+import { inquireAbout } from '../runner/parents.ts';
 import { Renames } from '../runner/renames.ts';
 import { Runner } from '../runner/runner.ts';
 import type { FromRunner, QueueRequest, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
@@ -24,6 +25,8 @@ import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 
 const pollMs = 100;
+/** How often a runner that finishes looks whether its jobs have ended, in ms. */
+const finishPollMs = 10;
 
 /** The part of a cluster handle that a runner uses. */
 interface RunnerCluster {
@@ -87,6 +90,7 @@ export class NodeRunner {
   /** Since when it cannot start jobs, if it cannot. */
   #downSince: number = clock.now();
   #isOrphan = false;
+  #isWindingDown = false;
   /**
    * True after a fence, until each peer has answered or failed. With only some peers, the coordinator would wrongly
    * move a queue.
@@ -219,13 +223,32 @@ export class NodeRunner {
     this.#runners.get(queue)?.hold(fence, isReady);
   }
 
-  /** Takes no more jobs, and kills those that still run after `ms`. Resolves when the queues know of their ends. */
+  /** Its service shuts down: only jobs that somebody waits for still start. */
+  windDown(): void {
+    this.#isWindingDown = true;
+    for (const runner of this.#runners.values()) runner.limit(callerUrgency);
+  }
+
+  /** Takes only jobs that queued jobs wait for, and kills what still runs after `ms`. Resolves when the queues know of their ends. */
   finish(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const before = this.#finished;
       this.#finished = () => (before?.(), resolve());
-      for (const runner of this.#runners.values()) runner.leave(ms, this.#isOrphan);
-      this.#checkFinished();
+      const runners = [...this.#runners.values()];
+      const ends = runners.map((runner) => runner.watchRunning());
+      const until = clock.now() + ms;
+      // A running job may wait for children in any queue, so no runner leaves before all those jobs have ended.
+      const leave = (): void => {
+        const left = Math.max(0, until - clock.now());
+        if (left > 0 && !this.#isClosed && !ends.every((hasEnded) => hasEnded())) {
+          for (const runner of runners) runner.limit(1);
+          clock.after(Math.min(left, finishPollMs), leave);
+          return;
+        }
+        for (const runner of runners) runner.leave(left, this.#isOrphan);
+        this.#checkFinished();
+      };
+      leave();
     });
   }
 
@@ -309,8 +332,15 @@ export class NodeRunner {
   #add(queue: string, cluster: RunnerCluster, directCasts: DirectCasts): Runner {
     const { node } = this.#setup;
     const actor = cluster.actor(queue, actorKey);
-    const noteInbox = (answer: unknown): unknown => {
-      const why = (answer as { inboxError?: string }).inboxError;
+    const ask = (kind: string, question: unknown): Promise<unknown> =>
+      untraced(() => cluster.actor(kind, actorKey).call('ask', question, { timeout: 10_000 }));
+    let isInquiring = false;
+    const note = (answer: WorkAnswer): WorkAnswer => {
+      const { inboxError: why, parents } = answer;
+      if (parents !== undefined && !isInquiring) {
+        isInquiring = true;
+        void inquireAbout(parents, queue, ask).then(() => (isInquiring = false));
+      }
       if (why === undefined) this.#inboxes.delete(queue);
       else this.#inboxes.set(queue, { since: this.#inboxes.get(queue)?.since ?? clock.now(), why });
       return answer;
@@ -321,7 +351,7 @@ export class NodeRunner {
       call: async (handler, message, timeout) => {
         if (this.#isRedialling) throw new Error('The peers have not answered yet.');
         const answer = await untraced(() => actor.call(handler, message, { timeout }));
-        return (handler === workHandler ? noteInbox(answer) : answer) as never;
+        return (handler === workHandler ? note(answer as WorkAnswer) : answer) as never;
       },
       run: (start, args, events) =>
         directCasts.run(
@@ -334,7 +364,11 @@ export class NodeRunner {
             maxBytes: maxValueBytes,
             carrier: start.carrier,
           },
-          { progress: (value) => events.progress(value), ended: (end) => events.ended(this.#outcomeOf(end)) },
+          {
+            progress: (value) => events.progress(value),
+            log: (line) => events.log(logLineOf(line, wallClock())),
+            ended: (end) => events.ended(this.#outcomeOf(end)),
+          },
         ),
       permit: (fence) => this.#say({ is: 'permitted', queue, fence }),
       left: () => this.#checkFinished(),
@@ -344,6 +378,7 @@ export class NodeRunner {
     const shown = this.#inside?.copy ?? node;
     const runner = new Runner({ runner: name, node: shown, confirmMs: this.#confirmMs }, port);
     if (this.#dead !== undefined) runner.bury(this.#dead, this.#predecessors.exited);
+    if (this.#isWindingDown) runner.limit(callerUrgency);
     this.#served.add(queue);
     this.#runners.set(queue, runner);
     return runner;

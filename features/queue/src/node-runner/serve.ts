@@ -39,6 +39,7 @@ export function serveRunner(setup: RunnerSetup, host: RunnerHost): ServedRunner 
         );
       else if (order.do === 'finish') void runner.finish(order.ms).then(() => say({ is: 'finished' }));
       else if (order.do === 'secrets') runner.keyring.set(order.secrets.map((one) => Buffer.from(one, 'base64')));
+      else if (order.do === 'wind-down') runner.windDown();
       else if (order.do === 'hold') runner.hold(order);
       else if (order.do === 'exit') exit();
     },

@@ -1,11 +1,13 @@
 // Extends the context of jobs with `ctx.cluster.queue`.
 import type { Queue, QueueHandleOptions } from '../client/queue.ts';
 import { Queues } from '../client/queues.ts';
-import { systemClock, systemEntropy } from '@muster/rexi';
+import { systemClock, systemEntropy, type Queued } from '@muster/rexi';
 import { RecordingContext } from '@muster/actor/node';
 import { JobCluster } from '@muster/worker/extension';
 
 class ClusterWithQueues extends JobCluster {
+  /** Gives `ctx.queued` of the job that has this handle. @internal */
+  queuedJob: (() => Queued | undefined) | undefined;
   #queues: Queues | undefined;
 
   queue(name: string, options?: QueueHandleOptions): Queue {
@@ -15,6 +17,7 @@ class ClusterWithQueues extends JobCluster {
       actor: (kind, key) => this.actor(kind, key),
       unpack: (bytes) => this.unpack(bytes),
       carrier: () => this.carrier(),
+      queued: this.queuedJob?.(),
     });
     return this.#queues.get(name, options);
   }
@@ -23,4 +26,10 @@ class ClusterWithQueues extends JobCluster {
 /** Adds `ctx.cluster.queue`. That is synchronous and works in any job, so its code is always loaded. */
 export class ContextWithQueues extends RecordingContext {
   static override readonly Cluster: typeof JobCluster = ClusterWithQueues;
+
+  override get cluster(): RecordingContext['cluster'] {
+    const cluster = super.cluster;
+    if (cluster instanceof ClusterWithQueues) cluster.queuedJob ??= () => this.queued;
+    return cluster;
+  }
 }

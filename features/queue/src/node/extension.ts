@@ -91,6 +91,11 @@ export class QueueExtension implements Extension {
     return this.finish(drainShare * ms);
   }
 
+  /** The node's service shuts down: only queued jobs that somebody waits for still start. */
+  windDown(): void {
+    this.#runner?.tell({ do: 'wind-down' });
+  }
+
   /** Takes no more queued jobs, and gives the running ones `ms`. Undefined: there is no runner. */
   finish(ms: number): Promise<unknown> | undefined {
     this.#isLeaving = true;

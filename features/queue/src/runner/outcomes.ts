@@ -1,8 +1,9 @@
 // Turns the result or error of a queued job into the outcome that its runner reports to the queue.
 import type { ClusterError, ErrorCode } from '@muster/base';
-import { isObject, messageOf } from '@muster/base';
+import { isObject, messageOf, orUndefined } from '@muster/base';
 import { droppedResult } from '@muster/rexi';
-import type { AttemptError, Outcome } from '../protocol.ts';
+import { inspect } from 'node:util';
+import type { AttemptError, LogLine, Outcome } from '../protocol.ts';
 import { packValue } from '../values.ts';
 
 /** How long a job waits, and its runner takes nothing, after its node has refused it. */
@@ -12,6 +13,7 @@ const maxName = 200;
 const maxMessage = 2_000;
 const maxStack = 6_000;
 const maxCauses = 8;
+const maxDepth = 64;
 
 /** The codes with which the job itself has failed. The last two would recur with the same arguments. */
 const failures: Readonly<Partial<Record<ErrorCode, 'passing' | 'final'>>> = {
@@ -56,22 +58,71 @@ export function outcomeOfError(error: ClusterError): Outcome {
   if (failure === undefined) return { is: 'crashed', error: attemptError(error) };
   if (code !== 'job_failed' || !isObject(cause))
     return { is: 'failed', error: attemptError(error), isFinal: failure === 'final' };
-  const { later, final } = cause as { readonly later?: unknown; readonly final?: unknown };
-  if (typeof later === 'number' && later >= 0 && later < Infinity) return { is: 'later', ms: later };
-  return { is: 'failed', error: attemptError(cause, code), isFinal: final === true };
+  const thrown = unwrapped(cause);
+  const { later, holds, final } = thrown as Readonly<Record<string, unknown>>;
+  if (typeof later === 'number' && later >= 0 && later < Infinity)
+    return { is: 'later', ms: later, ...((holds === 'key' || holds === 'queue') && { holds }) };
+  // The outer stacks say which parents it has passed through.
+  const kept = {
+    ...attemptError(thrown, code),
+    stack: attemptError(cause).stack,
+    ...(final === true && { final: true as const }),
+  };
+  return { is: 'failed', error: kept, isFinal: final === true };
 }
+
+/** The error of a child job, without those in which Muster has brought it to the parents. */
+function unwrapped(error: object): object {
+  let inner = error;
+  for (let depth = 0; depth < maxDepth; depth += 1) {
+    const { name, code, cause } = fieldsOf(inner);
+    const isWrapper = name === 'JobError' || name === 'ScatterError' || (name === 'QueueError' && code === 'failed');
+    if (!isWrapper || !isObject(cause)) break;
+    inner = cause;
+  }
+  return inner;
+}
+
+/** Turns a line of `ctx.log` into what the queue keeps. */
+export function logLineOf(line: unknown, at: number): LogLine {
+  const { message, fields } = (line ?? {}) as { readonly message?: unknown; readonly fields?: unknown };
+  return { at, message: cut(message, maxMessage), ...(fields !== undefined && { fields: plainOf(fields) }) };
+}
+
+/** A small copy of any value that JSON can hold. What is too large or circular becomes text. */
+function plainOf(value: unknown): unknown {
+  const text = orUndefined(() => JSON.stringify(value, (_, each: unknown) => jsonOf(each)));
+  const isFit = text !== undefined && text.length <= maxMessage && !/\\ud[89a-f]|"__proto__"/.test(text);
+  return isFit ? JSON.parse(text) : cut(textOf(value), maxMessage);
+}
+
+function jsonOf(value: unknown): unknown {
+  if (typeof value === 'bigint') return String(value);
+  if (value instanceof Map || value instanceof Set) return [...value];
+  if (!(value instanceof Error)) return value;
+  // The objects on an error are often whole requests, with their credentials.
+  const own = Object.entries(value).filter(([, field]) => !isObject(field));
+  return { name: value.name, message: value.message, ...Object.fromEntries(own), cause: value.cause };
+}
+
+const textOf = (value: unknown): string => inspect(value, { depth: 4, breakLength: Infinity });
 
 /** `defaultCode` applies if the error has none. */
 export function attemptError(error: unknown, defaultCode?: string): AttemptError {
-  const { name = 'Error', message, code = defaultCode } = fieldsOf(error);
-  const all = withCauses(error).map(fieldsOf);
-  const stacks = all.map((each) => cut(each.stack ?? each.message, Math.floor(maxStack / (all.length + 1))));
+  const { name = 'Error', message, code = defaultCode, cause } = fieldsOf(error);
+  const all = withCauses(error);
+  const stacks = all.map((each) => cut(stackOf(each), Math.floor(maxStack / (all.length + 1))));
   return {
     name: cut(name, maxName),
     message: cut(message === '' ? messageOf(error) : message, maxMessage),
     code: cut(code, maxName) || undefined,
     stack: cut(stacks.join('\nCaused by: '), maxStack) || undefined,
+    ...(cause !== undefined && { cause: plainOf(cause) }),
   };
+}
+
+function stackOf(error: unknown): unknown {
+  return isObject(error) ? (fieldsOf(error).stack ?? textOf(error)) : String(error);
 }
 
 /** The error, its causes, and the members of each `AggregateError` among them. */
@@ -80,10 +131,10 @@ function withCauses(error: unknown): unknown[] {
   for (const each of all) {
     const { errors, cause } = fieldsOf(each);
     all.push(
-      ...[errors, cause]
-        .flat()
-        .filter(isError)
-        .slice(0, maxCauses + 1 - all.length),
+      ...[...[errors].flat().filter(isError), ...(cause === undefined ? [] : [cause])].slice(
+        0,
+        maxCauses + 1 - all.length,
+      ),
     );
   }
   return all;

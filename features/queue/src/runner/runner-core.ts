@@ -2,8 +2,10 @@
 // expires the lease, starts prefetched jobs in free slots, builds the next `WorkMessage`, and returns the effects.
 // Attempts are identified by their fence.
 import { backoffDelay } from '@muster/base';
-import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
-import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
+import type { Ended, LogLine, Outcome, Report, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
+import { bytesOfLines } from '../log-lines.ts';
+import { callerUrgency, inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
+import { AttemptReport } from './attempt-report.ts';
 import { PrefetchedJobs } from './prefetched-jobs.ts';
 import { refusedMs } from './outcomes.ts';
 
@@ -34,6 +36,7 @@ interface Held {
   gate: 'waiting' | 'ready' | undefined;
   /** When it is abandoned. */
   giveUpAt: number;
+  report?: AttemptReport;
 }
 
 /** A message without an answer. */
@@ -41,14 +44,15 @@ interface Sent {
   readonly at: number;
   readonly wait: boolean;
   readonly ended: readonly Ended[];
-  readonly progress: WorkMessage['progress'];
+  /** By fence. */
+  readonly reports: ReadonlyMap<number, Report>;
   readonly hasDead: boolean;
   /** The queue has nothing left at this runner if it has read this message. */
   readonly isLast: boolean;
 }
 
 const retries = { first: 50, max: 1_000 };
-/** Between two messages that are sent for progress alone. */
+/** Between two messages that are sent for progress and log lines alone. */
 const progressMs = 200;
 /** Until a queue has said what its lease is. */
 const defaultLease = 20_000;
@@ -70,7 +74,8 @@ export class RunnerCore {
   readonly #held: Map<number, Held> = new Map();
   readonly #prefetched: PrefetchedJobs = new PrefetchedJobs();
   readonly #sent: Map<number, Sent> = new Map();
-  readonly #progress: Map<number, Uint8Array> = new Map();
+  /** The fences of attempts with progress or lines that no message has. */
+  readonly #reporting: Set<number> = new Set();
   #ended: Ended[] = [];
   readonly #large: Ended[] = [];
   #effects: RunnerEffect[] = [];
@@ -96,6 +101,9 @@ export class RunnerCore {
   /** When running jobs are killed. Undefined: it serves the queue. */
   #leaveAt: number | undefined;
   #hasLeft = true;
+  /** It takes only jobs of at least this urgency. */
+  #minUrgency = 0;
+  #knowsUrgency = false;
   #failures = 0;
   #retryAt = -Infinity;
   #deliverAt = -Infinity;
@@ -126,6 +134,20 @@ export class RunnerCore {
     this.#hasNews = true;
   }
 
+  /** From now on, takes only jobs that somebody waits for. Those that have not begun go back. */
+  limit(minUrgency: number): void {
+    if (minUrgency <= this.#minUrgency) return;
+    this.#minUrgency = minUrgency;
+    this.#giveBackUnstarted();
+    for (const [fence, { gate }] of this.#held) if (gate !== undefined) this.#kill(fence, Infinity);
+  }
+
+  #giveBackUnstarted(): void {
+    this.#prefetched.dropAll();
+    this.#gaveBackAfter = this.#serial;
+    this.#hasNews = true;
+  }
+
   /** Takes no more jobs, and kills those that still run at that time. `isOrphan`: a successor counts on their death, as the queue does after a lease. */
   leave(at: number, isOrphan = false): void {
     if (isOrphan) for (const fence of this.#held.keys()) this.#kill(fence, at + this.#options.confirmMs);
@@ -141,7 +163,20 @@ export class RunnerCore {
   }
 
   progressed(fence: number, value: Uint8Array): void {
-    if (value.length <= inlineBytes && this.#held.get(fence)?.state === 'running') this.#progress.set(fence, value);
+    const report = value.length <= inlineBytes ? this.#reportOf(fence) : undefined;
+    if (report !== undefined) report.progress = value;
+  }
+
+  logged(fence: number, line: LogLine): void {
+    this.#reportOf(fence)?.log(line);
+  }
+
+  /** The report of an attempt that has something new to say. */
+  #reportOf(fence: number): AttemptReport | undefined {
+    const held = this.#held.get(fence);
+    if (held === undefined || held.state === 'ended') return undefined;
+    this.#reporting.add(fence);
+    return (held.report ??= new AttemptReport());
   }
 
   /** The node holds the attempt back. */
@@ -161,13 +196,23 @@ export class RunnerCore {
     this.#alive -= 1;
     if (outcome.is === 'completed') this.#prefetched.count(now);
     held.state = 'ended';
-    this.#progress.delete(fence);
+    this.#reporting.delete(fence);
     if (outcome.is === 'refused') this.#pausedUntil = now + outcome.ms;
+    if (outcome.is === 'later' && outcome.holds !== undefined) {
+      this.#giveBackUnstarted();
+      // A queue of 0.6 holds nothing, so this node does.
+      if (!this.#knowsUrgency) this.#pausedUntil = now + outcome.ms;
+    }
     const isLarge = outcome.is === 'completed' && outcome.result.length > inlineBytes;
-    (isLarge ? this.#large : this.#ended).push({ id: held.id, fence, outcome });
+    (isLarge ? this.#large : this.#ended).push({
+      id: held.id,
+      fence,
+      outcome,
+      ...(held.report && { report: held.report.unconfirmed }),
+    });
   }
 
-  answered(serial: number, { lease, start, kill, places, begin }: WorkAnswer, now: number): void {
+  answered(serial: number, { lease, start, kill, places, begin, knowsUrgency }: WorkAnswer, now: number): void {
     const sent = this.#sent.get(serial);
     if (sent === undefined) return;
     this.#sent.delete(serial);
@@ -178,6 +223,11 @@ export class RunnerCore {
     if (lease !== undefined && serial > this.#lease.serial)
       this.#lease = { ms: lease, until: Math.max(this.#lease.until, sent.at + lease), serial };
     for (const { fence } of sent.ended) this.#held.delete(fence);
+    // The answer to a message that another has overtaken has no `places`, and the queue has ignored its reports.
+    for (const [fence, report] of sent.reports)
+      if (places === undefined) this.#reportOf(fence);
+      else this.#held.get(fence)?.report?.confirm(report);
+    if (places !== undefined) this.#knowsUrgency = knowsUrgency === true;
     this.#hasNews ||= this.#leaveAt !== undefined && sent.ended.length > 0 && this.#held.size === 0;
     if (sent.hasDead) this.#dead = undefined;
     if (sent.isLast && serial === this.#serial) this.#hasLeft = true;
@@ -206,7 +256,7 @@ export class RunnerCore {
     // Attempts that wait for a permit must not occupy executors while the queue is unavailable.
     for (const [fence, { gate }] of this.#held) if (gate === 'ready') this.#kill(fence, Infinity);
     this.#ended = [...sent.ended, ...this.#ended];
-    for (const [, fence, value] of sent.progress) if (!this.#progress.has(fence)) this.progressed(fence, value);
+    for (const fence of sent.reports.keys()) this.#reportOf(fence);
     this.#trouble = { since: this.#trouble?.since ?? now, why };
     this.#retryAt = now + Math.min(backoffDelay(retries, this.#failures), this.#lease.ms / 10);
     this.#failures += 1;
@@ -311,7 +361,7 @@ export class RunnerCore {
     if (this.hasLeft) return Infinity;
     for (const { wait } of this.#sent.values()) if (!wait) return Infinity;
     if (this.#sent.size === 0 || this.#hasNews || this.#ended.length > 0) return this.#retryAt;
-    return this.#progress.size > 0 ? Math.max(this.#retryAt, this.#progressAt) : Infinity;
+    return this.#reporting.size > 0 ? Math.max(this.#retryAt, this.#progressAt) : Infinity;
   }
 
   #send(now: number): void {
@@ -319,22 +369,39 @@ export class RunnerCore {
     const settled = Math.min(this.#serial, ...Array.from(this.#sent.keys(), (serial) => serial - 1));
     const serial = (this.#serial += 1);
     const ended = this.#takeEnds();
-    const progress = now >= this.#progressAt ? this.#takeProgress(now) : [];
+    const reports = this.#takeReports(now);
     const lists = this.#listsWithout(ended);
     const { holds, ready } = lists;
     const isLeaving = this.#leaveAt !== undefined;
-    const jobs = isLeaving || this.#pausedUntil !== undefined ? [] : this.#jobs;
+    const minUrgency = this.#minUrgency;
+    const takesNone =
+      isLeaving || this.#pausedUntil !== undefined || (minUrgency > callerUrgency && !this.#knowsUrgency);
+    const jobs = takesNone ? [] : this.#jobs;
     const isEmpty = holds.length === 0;
     // Without jobs that could end, nothing gathers behind a parked message.
     const mayWait = this.#failures === 0 && ready.length === 0;
     const wait = mayWait && (isLeaving ? !isEmpty && ended.length === 0 : isEmpty || ended.length === 0);
     const [dead, isLast] = [this.#dead, isLeaving && isEmpty && settled === serial - 1];
-    this.#sent.set(serial, { at: now, wait, ended, progress, hasDead: dead !== undefined, isLast });
+    this.#sent.set(serial, { at: now, wait, ended, reports, hasDead: dead !== undefined, isLast });
     this.#hasNews = this.#hasLeft = false;
     const { dying } = this;
     const ahead = this.#prefetched.wanted(now);
     const buried = { dead, ...(dead && this.#exited && { exited: this.#exited }) };
-    const message = { runner, node, serial, settled, dying, jobs, ahead, ...lists, ended, progress, ...buried, wait };
+    const message = {
+      runner,
+      node,
+      serial,
+      settled,
+      dying,
+      jobs,
+      ahead,
+      ...lists,
+      ended,
+      ...this.#reportFields(reports),
+      ...buried,
+      ...(minUrgency > 0 && { minUrgency }),
+      wait,
+    };
     const { ms } = this.#lease;
     this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + timeoutOf(ms) });
   }
@@ -355,27 +422,42 @@ export class RunnerCore {
 
   #takeEnds(): Ended[] {
     let [count, bytes] = [0, 0];
-    for (const { outcome } of this.#ended) {
+    for (const { outcome, report } of this.#ended) {
       if (bytes >= messageBytes || count >= maxEnds) break;
-      bytes += endBytes + sizeOf(outcome);
+      bytes += endBytes + sizeOf(outcome) + (report === undefined ? 0 : sizeOfReport(report));
       count += 1;
     }
     return this.#ended.splice(0, count);
   }
 
-  #takeProgress(now: number): WorkMessage['progress'] {
-    const taken: WorkMessage['progress'][number][] = [];
+  #takeReports(now: number): Sent['reports'] {
+    const taken = new Map<number, Report>();
     let bytes = 0;
-    for (const [fence, value] of this.#progress) {
+    for (const fence of now >= this.#progressAt ? this.#reporting : []) {
       if (bytes >= messageBytes) break;
-      this.#progress.delete(fence);
+      const report = (this.#held.get(fence)?.report as AttemptReport).unconfirmed;
+      this.#reporting.delete(fence);
       this.#progressAt = now + progressMs;
-      bytes += value.length;
-      taken.push([this.#held.get(fence)?.id ?? '', fence, value]);
+      bytes += sizeOfReport(report);
+      taken.set(fence, report);
     }
     return taken;
   }
+
+  /** Progress has a field of its own, which queues of 0.6 read. */
+  #reportFields(reports: Sent['reports']): Pick<WorkMessage, 'progress' | 'logs'> {
+    if (reports.size === 0) return { progress: [] };
+    const all = Array.from(reports, ([fence, report]) => ({ id: this.#held.get(fence)?.id ?? '', fence, ...report }));
+    return {
+      progress: all.flatMap(({ id, fence, progress }) => (progress ? [[id, fence, progress] as const] : [])),
+      logs: all.flatMap(({ id, fence, lines, count }) =>
+        lines.length > 0 ? [[id, fence, lines, count] as const] : [],
+      ),
+    };
+  }
 }
+
+const sizeOfReport = ({ progress, lines }: Report): number => (progress?.length ?? 0) + 3 * bytesOfLines(lines);
 
 /** An attempt that has not begun can neither crash nor be interrupted. */
 function beforeBeginning(outcome: Outcome): Outcome {
@@ -390,6 +472,6 @@ function timeoutOf(lease: number): number {
 
 /** An upper bound for the bytes of an outcome. */
 function sizeOf(outcome: Outcome): number {
-  const { message = '', stack = '' } = ('error' in outcome && outcome.error) || {};
-  return (outcome.is === 'completed' ? outcome.result.length : 0) + 3 * (message.length + stack.length);
+  const error = 'error' in outcome ? JSON.stringify(outcome.error ?? '') : '';
+  return (outcome.is === 'completed' ? outcome.result.length : 0) + 3 * error.length;
 }

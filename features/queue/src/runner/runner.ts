@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '@muster/base';
 import { messageOf } from '@muster/base';
 import { QueueError } from '../errors.ts';
-import type { Handlers, Outcome, Start } from '../protocol.ts';
+import type { Handlers, LogLine, Outcome, Start } from '../protocol.ts';
 import { workHandler } from '../protocol.ts';
 import { refusedMs } from './outcomes.ts';
 import type { RunnerCoreOptions, RunnerEffect } from './runner-core.ts';
@@ -17,6 +17,7 @@ export interface RunningAttempt {
 
 export interface AttemptEvents {
   progress(value: Uint8Array): void;
+  log(line: LogLine): void;
   /** Called once, when nothing of the attempt runs any more. After a kill, the outcome is usually `interrupted`. */
   ended(outcome: Outcome): void;
 }
@@ -81,6 +82,18 @@ export class Runner {
   leave(ms: number, isOrphan = false): void {
     this.#core.leave(this.#port.clock.now() + ms, isOrphan);
     this.#stepSoon();
+  }
+
+  /** See `RunnerCore.limit`. */
+  limit(minUrgency: number): void {
+    this.#core.limit(minUrgency);
+    this.#stepSoon();
+  }
+
+  /** Returns a function that says whether the attempts that run now have ended. */
+  watchRunning(): () => boolean {
+    const fences = [...this.#attempts.keys()];
+    return () => !fences.some((fence) => this.#attempts.has(fence));
   }
 
   hold(fence: number, isReady: boolean): void {
@@ -163,7 +176,11 @@ export class Runner {
       this.#core.progressed(fence, value);
       this.#stepSoon();
     };
-    this.#attempts.set(fence, this.#port.run(start, args, { progress, ended: (end) => this.#ended(fence, end) }));
+    const log = (line: LogLine): void => {
+      this.#core.logged(fence, line);
+      this.#stepSoon();
+    };
+    this.#attempts.set(fence, this.#port.run(start, args, { progress, log, ended: (end) => this.#ended(fence, end) }));
   }
 
   async #fetchAndRun(start: Start): Promise<void> {

@@ -3,14 +3,27 @@
 // `Table`, and `ReadyQueue` keeps the order of the waiting jobs.
 import { backoffDelay, type Entropy } from '@muster/base';
 import { inlineBytes, messageBytes } from '../protocol.ts';
-import type { AddAnswer, AddMessage, AttemptError, Ended, JobState, NewJob, Outcome, Refusal } from '../protocol.ts';
-import type { Fact, Finished } from './facts.ts';
-import { bytesOf, isDelayed, isTimed, isTimedByCrash, historyOf, type Job } from './job.ts';
+import type {
+  AddAnswer,
+  AddMessage,
+  AttemptError,
+  Ended,
+  JobState,
+  NewJob,
+  Outcome,
+  Refusal,
+  Report,
+} from '../protocol.ts';
+import { packFailure } from '../values.ts';
+import { Children } from './children.ts';
+import { noted, type Fact, type Finished } from './facts.ts';
+import { surplusOf } from './keeping.ts';
+import { isDelayed, isTimed, isTimedByCrash, historyOf, type Job } from './job.ts';
 import { ReadyQueue } from './ready-queue.ts';
 import { Scheduler } from './scheduler.ts';
-import type { Keeping, Settings } from './settings.ts';
-import type { JobList, Table } from './table.ts';
-import { stateOf } from './views.ts';
+import type { Settings } from './settings.ts';
+import { reservationOf, type Table } from './table.ts';
+import { inline, stateOf } from './views.ts';
 
 /** A runner that asks for jobs. They are added to `jobs`. */
 export interface Taker {
@@ -20,6 +33,8 @@ export interface Taker {
   readonly jobs: Job[];
   /** How many jobs it prefetches beyond its free slots. */
   ahead: number;
+  /** It takes only jobs of at least this urgency. */
+  readonly minUrgency: number;
 }
 
 const defaultPriority = 128;
@@ -28,12 +43,12 @@ const reservedMs = 1_000;
 /** Between two searches for jobs that no node has, and that others wait behind. */
 const orphansMs = 10_000;
 const hourMs = 3_600_000;
-/** Whatever `keep` says, a finished job stays for this many ms, so that its caller can still get the result. */
-const minKeptMs = 5_000;
-/** The maximum bytes of values in the completed jobs, and again in the failed ones. */
-const maxKeptBytes = 256 * 2 ** 20;
-/** The maximum number of finished jobs that one `tidy` removes. */
-const maxRemoved = 50_000;
+/** The reservations that one `tidy` visits. */
+const maxVisited = 5_000;
+/** Children may fill a queue to this many times its limits. Otherwise a queue full of parents could finish none. */
+const childRoom = 2;
+/** The memory for the errors and log lines of failed jobs, unless an eighth of `maxBytes` is more. */
+const maxFailedTextBytes = 128 * 2 ** 20;
 
 /**
  * Decides which jobs of a queue are added, started, retried and removed. Each decision becomes a fact, which changes the table at once and
@@ -55,6 +70,7 @@ export class Core {
   readonly #minFence: number;
   #orphansAt: number;
   readonly scheduler: Scheduler;
+  readonly children: Children = new Children(this);
 
   /** `names`: the jobs of the module that declares the queue. */
   constructor(
@@ -70,6 +86,7 @@ export class Core {
     this.#minFence = own.minFence ?? 0;
     this.readyQueue = new ReadyQueue(settings.perKey.concurrency, table.keyStarts);
     this.#enqueueAll(own.now);
+    this.children.restore(own.now);
     this.scheduler = new Scheduler(this, own.now);
   }
 
@@ -109,11 +126,36 @@ export class Core {
     // Nobody waits for the answer to an earlier message any more.
     if (last !== undefined && serial <= last.serial) return serial === last.serial ? last.answer : [];
     const answer = jobs.flatMap((job, index) => {
-      const instead = this.refuseName(job) ?? this.addOne(job, now);
+      const instead = this.refuseName(job) ?? this.#addOrFind(job, now);
       return instead === undefined ? [] : [[index, instead] as const];
     });
     this.record(['answered', sender, serial, answer]);
     return answer;
+  }
+
+  /** Like `addOne`, for a caller that may know the id from before: an own one, or that of a child. */
+  #addOrFind(job: NewJob, now: number): string | Refusal | undefined {
+    const { id, parent, isOwnId } = job;
+    const known = isOwnId || parent !== undefined ? this.table.find(id) : undefined;
+    if (known === undefined) {
+      const instead = this.addOne(job, now);
+      if (instead === undefined && parent !== undefined) this.children.adopt(parent, id);
+      return instead;
+    }
+    if (!this.#isSameJob(known.name, job.job))
+      return { refused: 'id_taken', detail: `"${id}" is a job "${known.name}"` };
+    const isKept = this.table.families.parentOf.get(id) === parent;
+    if (parent === undefined || (isOwnId && !isKept)) return id;
+    const { finished, endedAt = 0 } = known.history ?? {};
+    // A child that was cancelled by itself stays so. One that was cancelled with its parent runs again with it.
+    if (finished === 'failed' || (finished === 'cancelled' && !isKept)) this.retry(id, endedAt, now);
+    this.children.adopt(parent, id);
+    return id;
+  }
+
+  #isSameJob(one: string, other: string): boolean {
+    const { renamedJobs } = this.settings;
+    return (renamedJobs.get(one) ?? one) === (renamedJobs.get(other) ?? other);
   }
 
   /** Returns the id of the job that stands for this one, or why it was refused. Undefined: it is in the queue. */
@@ -122,22 +164,25 @@ export class Core {
     if (table.find(job.id) !== undefined) return undefined;
     const { name, second = 'drop', ms = 0 } = job.unique ?? {};
     const other = this.#duplicateOf(job);
-    const reserved = name === undefined || second !== 'drop' ? undefined : table.reserved.get(name);
-    if (reserved !== undefined && reserved.until > now) return reserved.id;
+    const reserver = name === undefined || second !== 'drop' ? undefined : this.#reserverOf(name, job.job, now);
+    if (reserver !== undefined) return reserver;
     const isBehind = other === undefined || (second !== 'drop' && other.history?.run !== undefined);
     if (!isBehind && second !== 'replace') return other.id;
     const refusal = this.#refuseFull(job, isBehind ? undefined : other);
     if (refusal !== undefined) return refusal;
     if (!isBehind) {
+      const wasFirst = this.#isFirstOfName(other);
       this.readyQueue.remove(other);
       this.record(['remove', [other.id]]);
+      if (wasFirst) this.#enqueueSuccessor(other, now);
     }
     const id = isBehind ? job.id : other.id;
     const { key, priority = defaultPriority, args, retrying, at = 0, delay = 0, carrier } = job;
     const fact = ['add', id, job.job, key, priority, addedAt, Math.max(at, now + delay), args, retrying, name] as const;
     this.record(carrier === undefined ? fact : [...fact, carrier]);
-    if (name !== undefined && ms > 0) this.record(['reserve', name, id, now + ms]);
+    if (name !== undefined && ms > 0) this.record(['reserve', name, id, now + ms, job.job]);
     this.#enqueue(table.open.get(id) as Job, now);
+    if (!isBehind) this.hurry(id, other.urgency ?? 0, now);
     this.onChange(id);
     this.#passOrphans(name, now);
     return isBehind ? undefined : id;
@@ -146,7 +191,15 @@ export class Core {
   /** The open job that may stand for this one. */
   #duplicateOf({ job, unique }: NewJob): Job | undefined {
     const others = unique && this.table.uniques.get(unique.name);
-    return others?.findLast(({ name, history }) => name === job || history?.run !== undefined || !this.isOrphan(name));
+    return others?.findLast(({ name }) => this.#isSameJob(name, job));
+  }
+
+  /** The id of the job whose `unique.ms` drops this one. */
+  #reserverOf(unique: string, job: string, now: number): string | undefined {
+    const { reserved } = this.table;
+    const [, , id = '', until = 0] =
+      reserved.get(reservationOf(unique, job)) ?? reserved.get(reservationOf(unique)) ?? [];
+    return until > now && this.#isSameJob(this.table.find(id)?.name ?? job, job) ? id : undefined;
   }
 
   /** Whether no node has a job of this name any more. */
@@ -172,20 +225,65 @@ export class Core {
     if (this.table.find(id) !== undefined) return;
     this.record(['add', id, job, key, defaultPriority, now, now, args, undefined, undefined]);
     this.record(['finish', id, now, state, error]);
-    if (!wasReported) this.onChange(id);
+    if (wasReported) return;
+    this.onChange(id);
+    if (state === 'failed') this.#addOnFailed(this.table.find(id) as Job, error, now);
   }
 
-  refuseName({ job }: Pick<NewJob, 'job'>): Refusal | undefined {
-    if (this.#ownNames.has(job) || this.table.names.has(job)) return undefined;
+  /** Adds the job that `onFailed` names, however full the queue is. */
+  #addOnFailed(
+    { id: failed, name, key, priority, args, retrying, carrier }: Job,
+    error: AttemptError,
+    now: number,
+  ): void {
+    const handler = retrying?.onFailed ?? this.settings.onFailed;
+    if (handler === undefined || handler === '') return;
+    const id = Buffer.from(this.#entropy.bytes(12)).toString('hex');
+    const failure = { id: failed, job: name, error };
+    const small = inline(args);
+    const options = { onFailed: '', ...(small === true && { failure }) };
+    const given = packFailure(failure, small === true ? undefined : small);
+    this.record(['add', id, handler, key, priority, now, now, given, options, undefined, carrier]);
+    this.#enqueue(this.table.open.get(id) as Job, now);
+    this.onChange(id);
+  }
+
+  refuseName({ job: name, retrying }: Pick<NewJob, 'job' | 'retrying'>): Refusal | undefined {
+    const job = [name, retrying?.onFailed ?? name].find(
+      (one) => !this.#ownNames.has(one) && !this.table.names.has(one),
+    );
+    if (job === undefined) return undefined;
     const names = [...new Set([...this.#ownNames, ...this.table.names])];
     return { refused: 'unknown_job', detail: `"${job}"; they have ${names.slice(0, 20).join(', ') || 'none'}` };
   }
 
-  #refuseFull({ args }: NewJob, replaced: Job | undefined): Refusal | undefined {
-    const [{ size, bytes }, { maxJobs, maxBytes }] = [this.table.open, this.settings];
-    if (replaced === undefined && size >= maxJobs) return { refused: 'full', detail: `${size} jobs wait or run` };
-    if (bytes + args.length - (replaced?.args.length ?? 0) <= maxBytes) return undefined;
-    return { refused: 'full', detail: `its jobs have ${bytes} of ${maxBytes} bytes, and this one has ${args.length}` };
+  #refuseFull({ args, parent }: NewJob, replaced: Job | undefined): Refusal | undefined {
+    const { open, failed } = this.table;
+    const { maxJobs, maxBytes } = this.settings;
+    const room = parent?.startsWith('/') === true ? childRoom : 1;
+    if (replaced === undefined && open.size >= room * maxJobs)
+      return { refused: 'full', detail: `${open.size} jobs wait or run` };
+    if (failed.textBytes > Math.max(maxFailedTextBytes, maxBytes / 8))
+      return {
+        refused: 'full',
+        detail: `the errors and log lines of ${failed.size} failed jobs take ${failed.textBytes} bytes`,
+      };
+    const bytes = open.bytes + failed.bytes;
+    if (bytes + args.length - (replaced?.args.length ?? 0) <= room * maxBytes) return undefined;
+    const share = failed.size === 0 ? '' : `; ${failed.size} failed jobs have ${failed.bytes} of them`;
+    return {
+      refused: 'full',
+      detail: `its jobs have ${bytes} of ${maxBytes} bytes, and this one has ${args.length}${share}`,
+    };
+  }
+
+  /** Raises the urgency of an unfinished job. */
+  hurry(id: string, urgency: number, now: number): void {
+    const job = this.table.open.get(id);
+    if (job === undefined || (job.urgency ?? 0) >= urgency) return;
+    this.readyQueue.remove(job);
+    job.urgency = urgency;
+    if (job.history?.run === undefined) this.#enqueue(job, now, true);
   }
 
   /** A job waits outside the ready queue while an earlier one of its unique name is open. */
@@ -201,7 +299,7 @@ export class Core {
 
   /** Starts jobs, one for each runner, round robin. The runners must have a lease. */
   hand(takers: readonly Taker[], now: number): void {
-    const { table, readyQueue, settings } = this;
+    const { table, readyQueue } = this;
     if (table.isPaused) return;
     readyQueue.advance(now);
     const loadOf = ({ runner }: Taker): number => table.leases.get(runner)?.jobs.size ?? 0;
@@ -209,7 +307,7 @@ export class Core {
     for (let hungry = takers; hungry.length > 0;) {
       hungry = hungry.toSorted((a, b) => loadOf(a) - loadOf(b));
       hungry = hungry.filter((taker) => {
-        const hasRoom = table.running < settings.concurrency && this.isRateFree(taker, now) && bytes < messageBytes;
+        const hasRoom = this.isRateFree(taker, now) && bytes < messageBytes;
         const job = hasRoom ? this.nextFor(taker) : undefined;
         if (job === undefined) return false;
         this.#start(job, taker, now);
@@ -221,7 +319,7 @@ export class Core {
 
   /** Whether the rate allows this runner a further claim. */
   isRateFree({ runner }: Taker, now: number): boolean {
-    if (this.settings.rate === undefined) return true;
+    if (this.settings.rate === undefined) return this.table.starts.freeAt('') <= now;
     let pending = 0;
     for (const { history } of this.table.gated)
       if (history?.run?.runner === runner || now - (history?.attempts.at(-1)?.startedAt ?? 0) < reservedMs)
@@ -229,14 +327,20 @@ export class Core {
     return this.table.starts.freeAt('', pending) <= now;
   }
 
-  /** The job that a runner would get now, whatever the limits of the whole queue say. */
-  nextFor({ runner, names, ahead }: Taker): Job | undefined {
-    const { perNode } = this.settings;
-    const load = this.table.leases.get(runner)?.jobs.size ?? 0;
-    const job = load < perNode + ahead ? this.readyQueue.next(names) : undefined;
-    if (job === undefined || load < perNode) return job;
+  /** The job that a runner would get now, whatever the rate of the whole queue says. */
+  nextFor({ runner, names, ahead, minUrgency }: Taker): Job | undefined {
+    const { table, children } = this;
+    const { perNode, concurrency } = this.settings;
+    const job = this.readyQueue.next(names);
+    const urgency = job?.urgency ?? 0;
+    if (job === undefined || urgency < minUrgency) return undefined;
+    if (table.running - children.lentTo(urgency) >= concurrency) return undefined;
+    const load = (table.leases.get(runner)?.jobs.size ?? 0) - children.lentTo(urgency, runner);
+    if (load < perNode) return job;
+    // A prefetched job could take a slot that is lent to another.
+    if (load >= perNode + ahead || children.lentTo(Infinity, runner) > 0) return undefined;
     // While it waits at the runner, it would count for the limits.
-    return this.settings.concurrency === Infinity && !this.#mustAsk(job) ? job : undefined;
+    return concurrency === Infinity && !this.#mustAsk(job) ? job : undefined;
   }
 
   /** Whether the log must say exactly if and when the job has begun: for a rate, or because a crash could be its last. */
@@ -261,21 +365,44 @@ export class Core {
     if (!isGated) this.onChange(job.id);
   }
 
+  /** Stores what a running attempt has reported. */
+  report(id: string, fence: number, { progress, lines = [], count = 0 }: Partial<Report>): void {
+    const run = this.table.open.get(id)?.history?.run;
+    if (run?.fence !== fence) return;
+    const unheard = count - (run.lines ?? 0);
+    if (unheard > 0) this.record(noted(['lines', id, lines.slice(-unheard), count]));
+    if (progress === undefined) return;
+    this.record(noted(['progress', id, progress]));
+    this.onChange(id, true);
+  }
+
   /** Ends an attempt that is dead. The end of any but the running one is ignored. */
-  end({ id, fence, outcome }: Ended, now: number): void {
+  end({ id, fence, outcome, report }: Ended, now: number): void {
     const job = this.table.open.get(id);
     if (job?.history?.run?.fence !== fence) return;
+    if (report !== undefined) this.report(id, fence, report);
+    if (outcome.is === 'later' && outcome.holds !== undefined) this.#hold(job, outcome.holds, now + outcome.ms);
     const next = this.#nextState(job, outcome, now);
     const [result, error] = [
       'result' in outcome ? outcome.result : undefined,
       'error' in outcome ? outcome.error : undefined,
     ];
-    this.record(['end', id, now, outcome.is, next, result, error]);
+    const orphans = this.children.ending(job, ['end', id, now, outcome.is, next, result, error], now);
     // This comes before the key is released, which would forget its position in the round robin.
     if (typeof next === 'number') this.#enqueue(job, now, true);
     else this.#enqueueSuccessor(job, now);
     this.readyQueue.ended(job, now);
     this.onChange(id);
+    if (next === 'failed') this.#addOnFailed(job, error as AttemptError, now);
+    for (const child of orphans) this.cancel(child, now);
+  }
+
+  /** A job without a key has none to hold. */
+  #hold({ key }: Job, what: 'key' | 'queue', until: number): void {
+    const { starts, keyStarts } = this.table;
+    if (what === 'queue' && until > (starts.holds.get('') ?? 0)) this.record(noted(['hold', undefined, until]));
+    if (what === 'key' && key !== undefined && until > (keyStarts.holds.get(key) ?? 0))
+      this.record(noted(['hold', key, until]));
   }
 
   /** How the job has finished, or when it is tried again. */
@@ -288,6 +415,9 @@ export class Core {
     const keepsPosition = outcome.is === 'refused' && (job.key !== undefined || outcome.ms === 0);
     const position = isDelayed(job, now) ? now : job.runAt;
     if (keepsPosition || outcome.is === 'interrupted') return position;
+    // The hold is its delay, and the jobs behind it must not pass when that ends.
+    if (outcome.is === 'later' && (outcome.holds === 'queue' || (outcome.holds && job.key !== undefined)))
+      return position;
     if (outcome.is === 'later' || outcome.is === 'refused') return now + outcome.ms;
     const [{ retrying }, { settings }] = [job, this];
     const { first, max = Math.max(first, hourMs) } = retrying?.backoff ?? settings.backoff;
@@ -310,9 +440,10 @@ export class Core {
     if (job.history?.run !== undefined) return this.record(['cancel', id]);
     const isFirst = this.#isFirstOfName(job);
     this.readyQueue.remove(job);
-    this.record(['finish', id, now, 'cancelled', undefined]);
+    const orphans = this.children.ending(job, ['finish', id, now, 'cancelled', undefined], now);
     if (isFirst) this.#enqueueSuccessor(job, now);
     this.onChange(id);
+    for (const child of orphans) this.cancel(child, now);
   }
 
   /** Gives a job that has failed or was cancelled all its attempts again. A full queue takes it too: it was accepted once. */
@@ -320,6 +451,7 @@ export class Core {
     const job = this.table.find(id);
     if (job?.history?.endedAt !== endedAt || job.history.finished === 'completed') return;
     this.record(['retry', id, now]);
+    delete job.urgency;
     this.#enqueue(job, now);
     this.onChange(id);
   }
@@ -361,10 +493,7 @@ export class Core {
   /** Removes the finished jobs that are too old or too many, and forgets what no longer matters. */
   tidy(now: number): void {
     const { table, settings } = this;
-    const ids = [
-      ...surplusOf(table.completed, settings.keep.completed, now),
-      ...surplusOf(table.failed, settings.keep.failed, now),
-    ];
+    const ids = surplusOf(table, settings.keep, now);
     if (ids.length > 0) this.record(['remove', ids]);
     if (now >= this.#orphansAt) {
       this.#orphansAt = now + orphansMs;
@@ -374,24 +503,11 @@ export class Core {
     }
     table.keyStarts.forgetOld(now);
     // Entries that still count move from the front to the back. So each call is short, and every entry is visited eventually.
-    let left = Math.min(table.reserved.size, maxRemoved / 10);
+    let left = Math.min(table.reserved.size, maxVisited);
     for (const [name, reserved] of table.reserved) {
       if ((left -= 1) < 0) break;
       table.reserved.delete(name);
-      if (reserved.until > now) table.reserved.set(name, reserved);
+      if (reserved[3] > now) table.reserved.set(name, reserved);
     }
   }
-}
-
-function surplusOf(list: JobList, { count, ms }: Keeping, now: number): string[] {
-  const ids: string[] = [];
-  let { bytes } = list;
-  for (const job of list.values()) {
-    const age = now - (job.history?.endedAt ?? 0);
-    const isSurplus = age > ms || list.size - ids.length > count || bytes > maxKeptBytes;
-    if (!isSurplus || age < minKeptMs || ids.length >= maxRemoved) break;
-    ids.push(job.id);
-    bytes -= bytesOf(job);
-  }
-  return ids;
 }

@@ -38,6 +38,23 @@ export function scheduleOf(name: string, spec: ScheduleSpec): Schedule {
   throw badOptions(`The schedule "${name}" would never run: no day fits cron ${shown(cron)}.`);
 }
 
+/**
+ * Refuses a pattern that cannot mean what it says. A stored one is not checked, and keeps the meaning that `scheduleOf` gives it.
+ * @throws ClusterError `bad_options`
+ */
+export function checkPattern(name: string, { cron }: ScheduleSpec): void {
+  if (cron === undefined || /^\s*(@|$)|:/.test(cron)) return;
+  const fields = cron.trim().split(/\s+/);
+  const start = `The schedule "${name}" cannot use cron ${shown(cron)}:`;
+  if (fields.length < 5) throw badOptions(`${start} it needs five fields, from the minute to the day of the week.`);
+  for (const [at, [first, last]] of ranges.slice(-fields.length).entries())
+    for (const [, step] of fields[at]?.matchAll(/\/(\d+)/g) ?? [])
+      if (Number(step) > last - first + 1)
+        throw badOptions(
+          `${start} a step of ${step} does not fit between ${first} and ${last}. For such an interval, use every.`,
+        );
+}
+
 /** Time zones are slow, and thousands of schedules may share a pattern. So they share its latest answers too. */
 const shared: Map<string, Schedule['next']> = new Map();
 const [maxShared, maxAnswers] = [5_000, 8];

@@ -2,7 +2,16 @@
 // state whatever its declaration says. This is a stored format: a kind keeps its fields, and is never reused. Earlier
 // builds ignore the optional fields.
 import type { Carrier } from '@muster/base';
-import type { AddAnswer, AttemptError, Outcome, Retrying, ScheduleSpec } from '../protocol.ts';
+import type {
+  AddAnswer,
+  AttemptError,
+  FailedJob,
+  LogLine,
+  Outcome,
+  ParentName,
+  Retrying,
+  ScheduleSpec,
+} from '../protocol.ts';
 
 /** A packed value, or the key of a stored one. */
 export type Value = Uint8Array | string;
@@ -10,6 +19,41 @@ export type Finished = 'completed' | 'failed' | 'cancelled';
 
 /** The fences of attempts that turn out to wait at their node, and of waiting ones that begin. */
 export type Gates = readonly [at: number, closed: readonly number[], opened: readonly number[]];
+
+/**
+ * The options that a job keeps. A job that `onFailed` has added has an empty `onFailed`. If the failed job's arguments are large, it
+ * shares them, and has the rest of its argument in `failure`.
+ */
+export interface KeptOptions extends Retrying {
+  readonly failure?: Omit<FailedJob, 'args'>;
+}
+
+/** The first and last of a schedule's times that have run one after the other. */
+export type Span = readonly [first: number, last: number];
+
+/** Facts that a queue works without. Release 0.6 refuses unknown kinds, so they are a field of `names`, which it ignores. */
+export type Note =
+  | readonly [kind: 'child', parent: ParentName, id: string]
+  | readonly [
+      kind: 'wait',
+      parent: ParentName,
+      change: {
+        readonly fence: number;
+        readonly chain: readonly ParentName[];
+        readonly begun: readonly string[];
+        readonly ended: readonly string[];
+        readonly waitsElsewhere: boolean;
+      },
+    ]
+  /** A parent in another queue has finished. */
+  | readonly [kind: 'release', parent: ParentName]
+  /** No job of this key starts until then. Without a key: no job at all. */
+  | readonly [kind: 'hold', key: string | undefined, until: number]
+  | readonly [kind: 'progress', id: string, value: Uint8Array]
+  /** `count`: of all lines of the running attempt. */
+  | readonly [kind: 'lines', id: string, lines: readonly LogLine[], count: number];
+
+export const noted = (note: Note): Fact => ['names', [], note];
 
 export type Fact =
   | readonly [
@@ -21,12 +65,12 @@ export type Fact =
       addedAt: number,
       runAt: number,
       args: Value,
-      retrying: Retrying | undefined,
+      retrying: KeptOptions | undefined,
       unique: string | undefined,
       carrier?: Carrier | undefined,
     ]
-  /** Until then, jobs of this unique name are dropped. */
-  | readonly [kind: 'reserve', unique: string, id: string, until: number]
+  /** Until then, jobs of this unique name are dropped, if they have the name `job`. */
+  | readonly [kind: 'reserve', unique: string, id: string, until: number, job?: string | undefined]
   | readonly [kind: 'answered', sender: string, serial: number, answer: AddAnswer]
   /** `holdMs`: how long the runner's jobs may run after it was last heard. */
   | readonly [kind: 'lease', runner: string, node: string, holdMs: number, gates?: Gates]
@@ -54,9 +98,9 @@ export type Fact =
   | readonly [kind: 'left', runner: string]
   | readonly [kind: 'pause', isPaused: boolean]
   /** A runner has these jobs. */
-  | readonly [kind: 'names', names: readonly string[]]
+  | readonly [kind: 'names', names: readonly string[], note?: Note]
   /** All occurrences up to `last` are dealt with. Without a form: the schedule is forgotten. */
-  | readonly [kind: 'schedule', name: string, form: string | undefined, last: number]
+  | readonly [kind: 'schedule', name: string, form: string | undefined, last: number, ran?: readonly Span[] | undefined]
   /** A client has set a schedule, or removed it. */
   | readonly [kind: 'spec', name: string, spec: ScheduleSpec | undefined]
   /** These rows of the inbox are jobs by now, and may not have been deleted yet. */

@@ -1,8 +1,9 @@
 // A job as the queue holds it in memory.
 import type { LoggedBytes } from '@muster/actor/builtin';
 import type { Carrier } from '@muster/base';
-import type { Attempt, AttemptError, Retrying } from '../protocol.ts';
-import type { Finished, Value } from './facts.ts';
+import { bytesOfLines } from '../log-lines.ts';
+import type { Attempt, AttemptError, LogLine } from '../protocol.ts';
+import type { Finished, KeptOptions, Value } from './facts.ts';
 
 /**
  * A value in memory: its packed bytes as a one-byte string, which takes 200 bytes less than a Buffer; or its key in the store. A packed
@@ -26,6 +27,9 @@ export interface Run {
   isCancelled: boolean;
   /** `closed`: it has not begun, and will not without a permission. `open`: it has got that. Undefined: it needs none. */
   gate?: 'closed' | 'open';
+  /** How many log lines and values of progress it has reported. */
+  lines?: number;
+  progresses?: number;
 }
 
 /** The attempts and the outcome of a job. A job that has only waited has no history. */
@@ -39,6 +43,9 @@ export interface JobHistory {
   /** Why it has finished without an attempt. */
   error: AttemptError | undefined;
   result: Kept | undefined;
+  /** The last one of any attempt, packed, as a one-byte string. */
+  progress?: string;
+  logs?: readonly LogLine[];
 }
 
 export interface Job {
@@ -50,12 +57,14 @@ export interface Job {
   /** When it came due, or will. This decides its position, so it stays if an attempt ends through no fault of the job. */
   runAt: number;
   args: Kept;
-  readonly retrying: Retrying | undefined;
+  readonly retrying: KeptOptions | undefined;
   readonly unique: string | undefined;
   readonly carrier?: Carrier | undefined;
   /** Increases along each job list of the table. */
   serial: number;
   history: JobHistory | undefined;
+  /** Above 0 if somebody waits for it: see `Children`. It is not stored. */
+  urgency?: number;
   /** The rest belongs to `ReadyQueue`: the neighbours in its bucket, and its index among the delayed jobs or -1. */
   before: Job | undefined;
   behind: Job | undefined;
@@ -64,6 +73,21 @@ export interface Job {
 
 export const bytesOf = ({ args, carrier, history }: Job): number =>
   args.length + (carrier?.baggage?.length ?? 0) + (history?.result?.length ?? 0);
+
+/** About what a failed job takes in memory beside its texts, so that the number of those is bounded too. */
+const failedBytes = 500;
+
+/** The memory that a finished job takes for its errors, log lines and progress. */
+export function textBytesOf({ history }: Job): number {
+  if (history?.finished === undefined) return 0;
+  const { finished, progress = '', logs, attempts } = history;
+  let bytes = progress.length + bytesOfLines(logs) + (finished === 'failed' ? failedBytes : 0);
+  for (const { error } of attempts) if (error !== undefined) bytes += JSON.stringify(error).length;
+  return bytes;
+}
+
+/** Jobs start in the order of this number, highest first. Any urgency outweighs all priorities. */
+export const precedenceOf = ({ priority, urgency = 0 }: Job): number => priority + 1_024 * urgency;
 
 /** Whether a delay or a retry decides its position. Other jobs stay due, and keep their order, even if the clock is set back. */
 export const isTimed = ({ runAt, addedAt }: Job): boolean => runAt !== addedAt;

@@ -109,7 +109,7 @@ class Order {
     // A new runner has a slot for one job.
     const runner = `n${this.story.length}`;
     core.record(['lease', runner, runner, 1]);
-    core.hand([{ runner, serial: 1, names: new Set(names), jobs, ahead: 0 }], this.#now);
+    core.hand([{ runner, serial: 1, names: new Set(names), jobs, ahead: 0, minUrgency: 0 }], this.#now);
     this.#tell('take', names, jobs[0]?.id);
     const ready = this.#open.filter((job) => names.includes(job.name) && this.#mayStart(job));
     const taken = ready.find(({ id }) => id === jobs[0]?.id);

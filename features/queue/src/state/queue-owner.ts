@@ -2,6 +2,7 @@
 // `#settle` starts jobs, records the facts, and answers parked calls. Three kinds of calls are parked: polls of
 // runners, watchers of one job, and readers of events. A timer expires leases and parked calls.
 import { onAbort, type Entropy, type Timer } from '@muster/base';
+import { callerUrgency } from '../protocol.ts';
 import type {
   AddAnswer,
   AddMessage,
@@ -24,7 +25,7 @@ import { isDelayed, waitsSince, type Job } from './job.ts';
 import { Runners, type WorkRequest, type Now } from './runners.ts';
 import type { Settings } from './settings.ts';
 import type { Table } from './table.ts';
-import { finishedOf, infoOf, pageOf, versionOf, type Progress } from './views.ts';
+import { finishedOf, infoOf, pageOf, versionOf } from './views.ts';
 
 /** The environment of a queue: its actor, or a simulation. */
 export interface QueueOwnerPort {
@@ -62,6 +63,8 @@ const tickMs = 100;
 const watchMs = 5_000;
 /** Events are kept for this many ms after the last request for them. */
 const feedMs = 60_000;
+/** Between two inquiries about parents in other queues. */
+const inquiryMs = 500;
 const nothing: WorkAnswer = { lease: undefined, start: [], begin: [], kill: [] };
 
 /**
@@ -76,6 +79,9 @@ export class QueueOwner {
   readonly #watchers: Map<string, Set<Watcher>> = new Map();
   readonly #changed: Set<string> = new Set();
   readonly #readers: Set<Reader> = new Set();
+  /** Unfinished jobs that callers wait for with one shared poll. */
+  readonly #polled: Set<string> = new Set();
+  #inquiredAt = -Infinity;
   #feed: Feed | undefined;
   #feedUntil = -Infinity;
   #planned: { readonly at: number; readonly timer: Timer } | undefined;
@@ -89,6 +95,7 @@ export class QueueOwner {
     this.#core = new Core(table, settings, { entropy, names, minFence, now: now.wall });
     this.#core.onChange = (id, isProgress = false) => {
       if (this.#watchers.has(id)) this.#changed.add(id);
+      if (this.#polled.size > 0 && !table.open.has(id)) this.#polled.delete(id);
       if (!isProgress) this.#feed?.add(id, port.now().wall);
     };
     // Enqueuing a million jobs takes a while, in which no runner could be heard.
@@ -156,6 +163,12 @@ export class QueueOwner {
     const core = this.#core;
     return this.#change((now) => {
       switch (question.op) {
+        case 'add':
+          return core.add(question, now.wall);
+        case 'wait':
+          return core.children.wait(question, now.wall);
+        case 'release':
+          return question.parents.forEach(([name, isCancelled]) => core.children.release(name, isCancelled, now.wall));
         case 'get':
           return this.#infoOf(question.id, now);
         case 'cancel':
@@ -172,9 +185,10 @@ export class QueueOwner {
         case 'schedule': {
           const { name, spec, unlessSet } = question;
           if (unlessSet === true && core.scheduler.all.has(name)) return undefined;
-          return (spec && core.refuseName(spec.job)) ?? core.scheduler.set(name, spec, now.wall);
+          return (spec && core.refuseName(spec.job)) ?? core.scheduler.set(name, spec, now.wall, unlessSet);
         }
         case 'finished':
+          if (!question.isInquiry) for (const id of question.ids) if (core.table.open.has(id)) this.#polled.add(id);
           return finishedOf(core.table, question.ids, now.wall);
         case 'pause':
           core.advance(now.wall); // Schedules treat the times up to now as before.
@@ -298,7 +312,7 @@ export class QueueOwner {
 
   #isOver({ id, after }: WatchMessage, { wall }: Now): boolean {
     const job = this.#core.table.open.get(id);
-    return job === undefined || (after !== undefined && versionOf(job, this.#progressOf(job), wall) !== after);
+    return job === undefined || (after !== undefined && versionOf(job, wall) !== after);
   }
 
   #release(watcher: Watcher, now: Now): void {
@@ -308,13 +322,9 @@ export class QueueOwner {
     watcher.resolve(this.#infoOf(watcher.id, now));
   }
 
-  #progressOf({ history }: Job): Progress | undefined {
-    return history?.run && this.#runners.progress.get(history.run);
-  }
-
   #infoOf(id: string, { wall }: Now): PackedInfo | undefined {
     const job = this.#core.table.find(id);
-    return job && infoOf(job, this.#progressOf(job), wall);
+    return job && infoOf(job, wall);
   }
 
   #change<T>(decide: (now: Now) => T): T {
@@ -328,6 +338,7 @@ export class QueueOwner {
   #settle(now: Now): void {
     const [core, runners] = [this.#core, this.#runners];
     const polls = [...this.#polls.values()];
+    if (polls.some(({ request }) => request.minUrgency === callerUrgency)) this.#hurryAwaited(now.wall);
     runners.serve(
       polls.map(({ request }) => request),
       now,
@@ -336,9 +347,11 @@ export class QueueOwner {
     core.facts = [];
     if (facts.length > 0) this.#port.record(facts);
     for (const { request, until, resolve } of polls) {
-      if (request.jobs.length === 0 && until > now.monotonic && runners.killsOf(request).length === 0) continue;
+      const parents = this.#inquire(now);
+      if (request.jobs.length + parents.length === 0 && until > now.monotonic && runners.killsOf(request).length === 0)
+        continue;
       this.#polls.delete(request.runner);
-      resolve(runners.answerOf(request));
+      resolve({ ...runners.answerOf(request), ...(parents.length > 0 && { parents }) });
     }
     for (const id of this.#changed)
       for (const watcher of this.#watchers.get(id) ?? []) if (this.#isOver(watcher, now)) this.#release(watcher, now);
@@ -346,6 +359,20 @@ export class QueueOwner {
     for (const reader of this.#readers) this.#serveReader(reader, now);
     if (now.monotonic > this.#feedUntil) this.#feed = undefined;
     this.#plan(now);
+  }
+
+  /** Lets a runner whose service shuts down tell the jobs that callers wait for from the others. */
+  #hurryAwaited(now: number): void {
+    for (const id of this.#polled) this.#core.hurry(id, callerUrgency, now);
+    this.#polled.clear();
+    for (const [id, watchers] of this.#watchers)
+      if ([...watchers].some(({ after }) => after === undefined)) this.#core.hurry(id, callerUrgency, now);
+  }
+
+  #inquire({ monotonic }: Now): readonly string[] {
+    if (monotonic - this.#inquiredAt < inquiryMs) return [];
+    this.#inquiredAt = monotonic;
+    return this.#core.children.inquire();
   }
 
   #plan({ monotonic, wall }: Now): void {

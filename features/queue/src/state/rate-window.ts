@@ -4,6 +4,8 @@ import type { Rate } from './settings.ts';
 export class RateWindow {
   /** By key, oldest first. The key with the oldest last start comes first. */
   readonly times: Map<string, number[]> = new Map();
+  /** By key: the time until which nothing starts, whatever the rate allows. */
+  readonly holds: Map<string, number> = new Map();
   readonly #pending: Map<string, number> = new Map();
   readonly #rate: Rate | undefined;
 
@@ -30,13 +32,15 @@ export class RateWindow {
 
   /** The time from which one more job may start, after `pending` that are not noted yet. Infinity: that depends on their time. */
   freeAt(key: string, pending: number = this.#pending.get(key) ?? 0): number {
-    if (this.#rate === undefined) return -Infinity;
+    const held = this.holds.get(key) ?? -Infinity;
+    if (this.#rate === undefined) return held;
     const { max, ms } = this.#rate;
     if (pending >= max) return Infinity;
-    return (this.times.get(key)?.at(pending - max) ?? -Infinity) + ms;
+    return Math.max(held, (this.times.get(key)?.at(pending - max) ?? -Infinity) + ms);
   }
 
   forgetOld(now: number): void {
+    for (const [key, until] of this.holds) if (until <= now) this.holds.delete(key);
     for (const [key, times] of this.times) {
       if ((times.at(-1) ?? 0) + (this.#rate?.ms ?? 0) > now) return;
       this.times.delete(key);

@@ -1,22 +1,24 @@
 // Orders a queue's waiting jobs. Delayed jobs wait in a heap by time. Due jobs are in buckets, one for each key, name
 // and priority, and the buckets of keys that no limit holds back are in a heap for each job name.
 import { Heap } from '@muster/base';
-import { isDelayed, isTimed, waitsSince, type Job } from './job.ts';
+import { isDelayed, isTimed, precedenceOf, waitsSince, type Job } from './job.ts';
 import type { RateWindow } from './rate-window.ts';
 
 /** The jobs of one key that are due or running. Jobs without a key share one, which has no limits. */
 interface Key {
   readonly name: string | undefined;
   running: number;
+  /** How many of those wait for other jobs. Urgent jobs may use their slots. */
+  lent: number;
   /** The key with the lowest rank is next. A key gets the highest one when it starts a job. */
   rank: number;
-  /** Whether a limit holds it back. Its buckets are then in no heap. */
-  isHeld: boolean;
+  /** Which of its jobs a limit holds back. Their buckets are in no heap. */
+  held: 'none' | 'ordinary' | 'all';
   /** The first of its buckets. Most keys have one. */
   buckets: Bucket | undefined;
 }
 
-/** The due jobs of one key, name and priority, oldest first. */
+/** The due jobs of one key, name and precedence, oldest first. */
 interface Bucket {
   readonly key: Key;
   /** A copy of the key's, since a heap must learn of one change before the next. */
@@ -28,8 +30,13 @@ interface Bucket {
   sibling: Bucket | undefined;
 }
 
+function isHeld({ first }: Bucket, held: Key['held']): boolean {
+  return held === 'all' || (held === 'ordinary' && first.urgency === undefined);
+}
+
 function isBefore(a: Bucket, b: Bucket): boolean {
-  if (a.first.priority !== b.first.priority) return a.first.priority > b.first.priority;
+  const lead = precedenceOf(a.first) - precedenceOf(b.first);
+  if (lead !== 0) return lead > 0;
   return a.rank === b.rank ? cameDueFirst(a.first, b.first) : a.rank < b.rank;
 }
 
@@ -39,7 +46,7 @@ function cameDueFirst(a: Job, b: Job): boolean {
 }
 
 /**
- * Picks the next job: the highest priority, then the key that has waited longest, then that key's oldest job. The cost depends neither on how
+ * Picks the next job: the highest urgency and priority, then the key that has waited longest, then that key's oldest job. The cost depends neither on how
  * many jobs wait, nor on how many keys are held back. It is derived from the table, so each activation rebuilds it.
  */
 export class ReadyQueue {
@@ -93,7 +100,7 @@ export class ReadyQueue {
     const bucket = bucketOf(key, job);
     if (bucket === undefined) {
       key.buckets = { key, rank: key.rank, index: -1, first: job, last: job, sibling: key.buckets };
-      if (!key.isHeld) this.#enter(key.buckets);
+      if (!isHeld(key.buckets, key.held)) this.#enter(key.buckets);
       return;
     }
     const behind = keepsPosition ? firstBehind(bucket, job) : undefined;
@@ -144,8 +151,8 @@ export class ReadyQueue {
     key.running += 1;
     key.rank = this.#lastRank += 1;
     this.#review(key, now);
-    if (key.isHeld) return;
     for (let bucket = key.buckets; bucket !== undefined; bucket = bucket.sibling) {
+      if (isHeld(bucket, key.held)) continue;
       bucket.rank = key.rank;
       this.#heaps.get(bucket.first.name)?.replace(bucket.index, bucket);
     }
@@ -154,6 +161,13 @@ export class ReadyQueue {
   /** Checks the limits of the job's key again, after its starts have changed. */
   review(job: Job, now: number): void {
     this.#review(this.#keyOf(job, now), now);
+  }
+
+  /** A running job begins (1) or ceases (-1) to lend its slot. */
+  lend(job: Job, change: number, now: number): void {
+    const key = this.#keyOf(job, now);
+    key.lent += change;
+    this.#review(key, now);
   }
 
   ended(job: Job, now: number): void {
@@ -171,7 +185,7 @@ export class ReadyQueue {
   #keyOf({ key: name }: Job, now: number): Key {
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
-    const key: Key = { name, running: 0, rank: (this.#lastRank += 1), isHeld: false, buckets: undefined };
+    const key: Key = { name, running: 0, lent: 0, rank: (this.#lastRank += 1), held: 'none', buckets: undefined };
     this.#keys.set(name, key);
     this.#review(key, now);
     return key;
@@ -190,12 +204,15 @@ export class ReadyQueue {
       this.#rests.add(name);
       this.#resting.push({ until, key: name });
     }
-    const isHeld = until > now || key.running >= this.#concurrency;
-    if (isHeld === key.isHeld) return;
-    key.isHeld = isHeld;
-    for (let bucket = key.buckets; bucket !== undefined; bucket = bucket.sibling)
-      if (isHeld) this.#leave(bucket);
+    const before = key.held;
+    if (until > now || key.running - key.lent >= this.#concurrency) key.held = 'all';
+    else key.held = key.running >= this.#concurrency ? 'ordinary' : 'none';
+    if (key.held === before) return;
+    for (let bucket = key.buckets; bucket !== undefined; bucket = bucket.sibling) {
+      if (isHeld(bucket, key.held) === isHeld(bucket, before)) continue;
+      if (isHeld(bucket, key.held)) this.#leave(bucket);
       else this.#enter(bucket);
+    }
   }
 
   #enter(bucket: Bucket): void {
@@ -226,7 +243,7 @@ export class ReadyQueue {
 
   #drop(bucket: Bucket): void {
     const { key } = bucket;
-    if (!key.isHeld) this.#leave(bucket);
+    if (!isHeld(bucket, key.held)) this.#leave(bucket);
     if (key.buckets === bucket) key.buckets = bucket.sibling;
     for (let other = key.buckets; other !== undefined; other = other.sibling)
       if (other.sibling === bucket) other.sibling = bucket.sibling;
@@ -256,9 +273,9 @@ function placed(bucket: Bucket, index: number): void {
   bucket.index = index;
 }
 
-function bucketOf({ buckets }: Key, { name, priority }: Job): Bucket | undefined {
+function bucketOf({ buckets }: Key, job: Job): Bucket | undefined {
   let bucket = buckets;
-  while (bucket !== undefined && (bucket.first.name !== name || bucket.first.priority !== priority))
+  while (bucket !== undefined && (bucket.first.name !== job.name || precedenceOf(bucket.first) !== precedenceOf(job)))
     bucket = bucket.sibling;
   return bucket;
 }

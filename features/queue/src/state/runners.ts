@@ -5,7 +5,7 @@ import type { AttemptError, Ended, Outcome, Start, WorkAnswer, WorkMessage } fro
 import { parkMsOf } from '../protocol.ts';
 import type { Core, Taker } from './core.ts';
 import type { Gates } from './facts.ts';
-import { historyOf, type Job, type Run } from './job.ts';
+import { historyOf, precedenceOf, type Job, type Run } from './job.ts';
 import { inline } from './views.ts';
 
 /** A moment on both clocks: leases go by the monotonic one, and all else by the time since the epoch. */
@@ -52,8 +52,6 @@ const prefetchMs = 50;
 export class Runners {
   readonly #core: Core;
   readonly #states: Map<string, RunnerState> = new Map();
-  /** The latest progress of running jobs. It is not stored. */
-  readonly progress: WeakMap<object, { readonly value: Uint8Array; readonly version: string }> = new WeakMap();
 
   constructor(core: Core, { monotonic }: Now) {
     this.#core = core;
@@ -94,13 +92,15 @@ export class Runners {
     for (const dead of message.dead ?? [])
       if (dead !== runner)
         this.#giveUp(dead, 'or its runner of the queues has restarted', now, message.exited?.includes(dead));
-    for (const [id, fence, value] of message.progress) this.#progressed(id, fence, value, serial);
+    for (const [id, fence, progress] of message.progress) core.report(id, fence, { progress });
+    for (const [id, fence, lines, count] of message.logs ?? []) core.report(id, fence, { lines, count });
     const request: WorkRequest = {
       runner,
       serial,
       names: state.names,
       jobs: [],
       ahead: 0,
+      minUrgency: message.minUrgency ?? 0,
       message,
       at: state.at,
       isRenewed: false,
@@ -131,13 +131,6 @@ export class Runners {
     for (const ended of unheard.toReversed()) this.#core.end(ended, wall);
   }
 
-  #progressed(id: string, fence: number, value: Uint8Array, serial: number): void {
-    const run = this.#core.table.open.get(id)?.history?.run;
-    if (run?.fence !== fence) return;
-    this.progress.set(run, { value, version: `${fence}.${serial}` });
-    this.#core.onChange(id, true);
-  }
-
   /** Records which attempts wait at their node, and lets those begin that may. */
   #moveGates(request: WorkRequest, now: number): void {
     const { table, readyQueue } = this.#core;
@@ -159,8 +152,10 @@ export class Runners {
       holds.filter((fence) => runOf(fence)?.gate === 'closed' && !waits.has(fence)),
     );
     const recalled = new Set(this.#recallsOf(request));
+    const isKeyHeld = (fence: number): boolean => (table.keyStarts.holds.get(jobs.get(fence)?.key ?? '') ?? 0) > now;
     const wanted = ready.filter(
-      (fence) => runOf(fence)?.gate === 'closed' && !runOf(fence)?.isCancelled && !recalled.has(fence),
+      (fence) =>
+        runOf(fence)?.gate === 'closed' && !runOf(fence)?.isCancelled && !recalled.has(fence) && !isKeyHeld(fence),
     );
     record(
       [],
@@ -172,14 +167,15 @@ export class Runners {
   #recallsOf({ runner, names, message: { waiting } }: WorkRequest): number[] {
     if (waiting.length === 0) return [];
     const { table, readyQueue } = this.#core;
-    let highest = table.isPaused ? Infinity : (readyQueue.next(names)?.priority ?? 0);
+    const next = readyQueue.next(names);
+    let highest = table.isPaused ? Infinity : next === undefined ? 0 : precedenceOf(next);
     return waiting
       .toSorted((a, b) => b - a)
       .filter((fence) => {
         const job = table.leases.get(runner)?.jobs.get(fence);
         if (job === undefined || !table.gated.has(job)) return false;
-        highest = Math.max(highest, job.priority);
-        return job.priority < highest;
+        highest = Math.max(highest, precedenceOf(job));
+        return precedenceOf(job) < highest;
       });
   }
 
@@ -199,8 +195,8 @@ export class Runners {
 
   /** Gives the jobs that may start to these runners. */
   serve(all: Iterable<WorkRequest>, { monotonic, wall }: Now): void {
-    const { table, readyQueue, settings } = this.#core;
-    if (table.isPaused || table.running >= settings.concurrency || table.starts.freeAt('') > wall) return;
+    const { table, readyQueue } = this.#core;
+    if (table.isPaused || table.starts.freeAt('') > wall) return;
     readyQueue.advance(wall);
     // After the queue has stood still, a message may be older than any lease that it could get. Nothing would end the lease of a runner that
     // was given up while its message was parked.
@@ -225,10 +221,25 @@ export class Runners {
   }
 
   answerOf(request: WorkRequest): WorkAnswer {
-    const { lease, perNode: places } = this.#core.settings;
+    const { lease, perNode } = this.#core.settings;
+    const places = perNode + this.#borrowedAt(request.runner);
     const start = request.jobs.map((job) => this.#startOf(job, request));
     const begin = request.message.ready.filter((fence) => this.#mayBegin(request.runner, fence));
-    return { lease: request.isRenewed ? lease : undefined, start, begin, places, kill: this.killsOf(request) };
+    return {
+      lease: request.isRenewed ? lease : undefined,
+      start,
+      begin,
+      places,
+      kill: this.killsOf(request),
+      knowsUrgency: true,
+    };
+  }
+
+  /** How many of a runner's jobs may be in the slots of others that wait. */
+  #borrowedAt(runner: string): number {
+    const lent = this.#core.children.lentTo(Infinity, runner);
+    const jobs = lent === 0 ? [] : [...(this.#core.table.leases.get(runner)?.jobs.values() ?? [])];
+    return Math.min(lent, jobs.filter(({ urgency }) => urgency !== undefined).length);
   }
 
   #startOf(job: Job, { message }: WorkRequest): Start {

@@ -1,9 +1,9 @@
 // Keeps a queue's schedules, and adds their jobs when they are due.
 import { ClusterError } from '@muster/base';
 import type { NewJob, Refusal, ScheduleSpec } from '../protocol.ts';
-import { scheduleOf } from './cron.ts';
-import type { Fact } from './facts.ts';
-import { dueOf } from './schedules.ts';
+import { checkPattern, scheduleOf } from './cron.ts';
+import type { Fact, Span } from './facts.ts';
+import { dueOf, lateMs, skipping, withSpan } from './schedules.ts';
 import type { Schedule, Settings } from './settings.ts';
 import type { Table } from './table.ts';
 
@@ -19,6 +19,8 @@ interface Decisions {
  * A schedule that is no longer declared is remembered for this many ms, since old and new code alternate in a rollout.
  */
 const forgetScheduleMs = 7 * 86_400_000;
+/** A schedule of 0.6 does not say which times have run. Those within this many ms before its last one count as such. */
+const assumedMs = 86_400_000;
 /** Limits for schedules that clients set. `stats` lists them all, and each activation computes their times. */
 const [maxSpecs, maxArgsBytes] = [20_000, 16_384];
 
@@ -32,6 +34,8 @@ export class Scheduler {
   readonly dueAt: Map<string, number> = new Map();
   /** None is due before this time. */
   nextAt: number = Infinity;
+  /** The latest time up to which a schedule is dealt with. */
+  #reached = -Infinity;
   readonly #core: Decisions;
 
   constructor(core: Decisions, now: number) {
@@ -45,8 +49,8 @@ export class Scheduler {
       if (!this.all.has(name) && last < now - forgetScheduleMs) core.record(['schedule', name, undefined, 0]);
   }
 
-  /** Without `spec`, it removes the schedule. Returns what is wrong, if anything. */
-  set(name: string, spec: ScheduleSpec | undefined, now: number): string | undefined {
+  /** Without `spec`, it removes the schedule. Returns what is wrong, if anything. `isMoved`: a renamed queue had stored it. */
+  set(name: string, spec: ScheduleSpec | undefined, now: number, isMoved = false): string | undefined {
     const core = this.#core;
     if (core.settings.schedules.has(name)) return `The jobs module declares the schedule "${name}"; change it there.`;
     if (spec === undefined) {
@@ -58,6 +62,7 @@ export class Scheduler {
     if (spec.job.args.length > maxArgsBytes)
       return `The args of the schedule "${name}" have ${spec.job.args.length} bytes; pass at most ${maxArgsBytes}.`;
     try {
+      if (!isMoved && core.table.specs.get(name)?.cron !== spec.cron) checkPattern(name, spec);
       const schedule = scheduleOf(name, spec);
       core.record(['spec', name, spec]);
       this.#begin(name, { ...schedule, ...core.table.specs.get(name) }, now);
@@ -76,18 +81,32 @@ export class Scheduler {
   }
 
   #begin(name: string, schedule: Schedule, now: number): void {
-    const [{ form, next }, known] = [schedule, this.#core.table.schedules.get(name)];
+    const { form } = schedule;
+    const known = this.#core.table.schedules.get(name);
+    const ran = this.#ranOf(name);
     // A changed schedule does not catch up on the past.
-    const last = known?.form === form ? known.last : Math.max(now, known?.last ?? 0);
-    if (known?.form !== form) this.#core.record(['schedule', name, form, last]);
-    const at = next(last) ?? Infinity;
+    let last = known?.form === form ? known.last : Math.max(now, known?.last ?? 0);
+    // The clock was ahead.
+    if (last > now + lateMs) last = now;
+    if (known?.form !== form || known.last !== last) this.#core.record(['schedule', name, form, last, ran]);
+    this.#reached = Math.max(this.#reached, last);
+    const at = skipping(ran, schedule.next)(last) ?? Infinity;
     this.all.set(name, schedule);
     this.dueAt.set(name, at);
     this.nextAt = Math.min(this.nextAt, at);
   }
 
+  #ranOf(name: string): readonly Span[] {
+    const known = this.#core.table.schedules.get(name);
+    return known === undefined ? [] : (known.ran ?? [[known.last - assumedMs, known.last]]);
+  }
+
   /** Adds the jobs that are due. */
   advance(now: number): void {
+    if (this.#reached > now + lateMs) {
+      this.#reached = -Infinity;
+      for (const [name, schedule] of this.all) this.#begin(name, schedule, now);
+    }
     if (now < this.nextAt) return;
     const due = [...this.all].filter(([name]) => (this.dueAt.get(name) ?? Infinity) <= now);
     this.#fire(due, now);
@@ -97,7 +116,8 @@ export class Scheduler {
   /** Adds the jobs of all these schedules in the order of their times. */
   #fire(schedules: readonly (readonly [string, Schedule])[], now: number): void {
     const core = this.#core;
-    const owing = schedules.map(([name, schedule]) => {
+    const owing = schedules.map(([name, given]) => {
+      const schedule = { ...given, next: skipping(this.#ranOf(name), given.next) };
       const before = core.table.schedules.get(name)?.last ?? now;
       return { name, schedule, before, due: dueOf(schedule, before, now, core.table.isPaused), added: 0 };
     });
@@ -113,7 +133,11 @@ export class Scheduler {
     }
     for (const { name, schedule, before, due, added } of owing) {
       const last = added === due.times.length ? due.last : (due.times[added - 1] ?? before);
-      if (last !== before) core.record(['schedule', name, schedule.form, last]);
+      const times = due.times.slice(0, added);
+      const ran =
+        added === 0 ? this.#ranOf(name) : withSpan(this.#ranOf(name), [Math.min(...times), Math.max(...times)]);
+      if (last !== before) core.record(['schedule', name, schedule.form, last, ran]);
+      this.#reached = Math.max(this.#reached, last);
       this.dueAt.set(name, schedule.next(last) ?? Infinity);
     }
   }

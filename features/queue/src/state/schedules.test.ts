@@ -121,8 +121,6 @@ describe('A schedule', () => {
     ['5/20 * * * *', /^01T00:05 01T00:25$/],
     ['0 5/15 * * * *', /^01T00:05 01T00:20$/],
     ['0 0 * * mon/2', /^03T00:00 04T00:00$/],
-    ['*/90 * * * *', /^01T01:00 01T02:00$/],
-    ['3 * * *', /^01T03:00 01T03:01$/],
     ['0 0 ? * H(1-1)#2', /^11T00:00 08T00:00$/],
     ['@weekends', /^02T00:00 03T00:00$/],
     ['H H(2-4) * * THU', /^07(T0[2-4]:..) 14\1$/],
@@ -180,6 +178,8 @@ describe('A schedule', () => {
   });
 
   it.each([
+    [{ cron: '0 3 * *' }, /needs five fields/],
+    [{ cron: '*/90 * * * *' }, /a step of 90 does not fit/],
     [{ cron: '0 25 * * *' }, /cannot use cron "0 25 \* \* \*"/],
     [{ cron: '0 3 * * *', zone: 'Europe/Berlim' }, /in the zone "Europe\/Berlim"/],
     [{ cron: '0 3 30 2 *' }, /would never run/],

@@ -1,10 +1,32 @@
 // Computes which occurrences of a schedule are due, and applies its rule for missed ones.
+import type { Span } from './facts.ts';
 import type { Schedule } from './settings.ts';
 
 /** An occurrence is missed if it could not be added within this many milliseconds. */
-const lateMs = 60_000;
+export const lateMs = 60_000;
 /** The maximum number of occurrences in one call. The rest follows in the next. */
 const maxAtOnce = 1_000;
+
+const maxSpans = 4;
+
+/** The times of a schedule, without those that have run. Those are ahead after a clock was set back. */
+export function skipping(ran: readonly Span[], next: Schedule['next']): Schedule['next'] {
+  return (after) => {
+    let at = next(after);
+    for (const [first, last] of ran) if (at !== undefined && first <= at && at <= last) at = next(last);
+    return at;
+  };
+}
+
+/** Adds times that have run. Beyond a few spans, the two closest become one, so a leap of the clock stays a gap. */
+export function withSpan(ran: readonly Span[], span: Span): Span[] {
+  const spans = [...ran, span].toSorted((a, b) => a[0] - b[0]);
+  if (spans.length <= maxSpans) return spans;
+  const gaps = spans.slice(1).map(([first], at) => first - (spans[at] as Span)[1]);
+  const at = gaps.indexOf(Math.min(...gaps));
+  const pair = spans.slice(at, at + 2).flat();
+  return spans.toSpliced(at, 2, [Math.min(...pair), Math.max(...pair)]);
+}
 
 export interface Due {
   /** The occurrences that get a job, oldest first. */

@@ -32,6 +32,7 @@ export interface Settings extends Limits {
   readonly crashes: number;
   readonly backoff: { readonly first: number; readonly max?: number | undefined };
   readonly timeout: number;
+  readonly onFailed: string | undefined;
   readonly keep: { readonly completed: Keeping; readonly failed: Keeping };
   readonly maxJobs: number;
   readonly maxBytes: number;

@@ -1,8 +1,7 @@
 // Turns the table of a queue into a snapshot and back, so that an activation need not replay the whole log.
 import type { LoggedBytes, LoggedValues } from '@muster/actor/builtin';
 import type { Carrier } from '@muster/base';
-import type { Retrying } from '../protocol.ts';
-import type { Fact, Value } from './facts.ts';
+import { noted, type Fact, type KeptOptions, type Value } from './facts.ts';
 import { isStored, kept, type Job, type JobHistory, type Kept } from './job.ts';
 import { newerLog, type Table } from './table.ts';
 
@@ -18,7 +17,7 @@ type Row = readonly [
   addedAt: number,
   runAt: number,
   args: string | number,
-  retrying: Retrying | undefined,
+  retrying: KeptOptions | undefined,
   unique: string | undefined,
   serial: number,
   history: StoredHistory | undefined,
@@ -65,9 +64,12 @@ function* factsOf(table: Table): Generator<Fact> {
   yield ['names', [...table.names]];
   yield ['inbox', table.inbox];
   for (const [runner, { node, holdMs }] of table.leases) yield ['lease', runner, node, holdMs];
-  for (const [unique, { id, until }] of table.reserved) yield ['reserve', unique, id, until];
+  yield* table.reserved.values();
+  for (const note of table.families.notes()) yield noted(note);
+  for (const until of table.starts.holds.values()) yield noted(['hold', undefined, until]);
+  for (const [key, until] of table.keyStarts.holds) yield noted(['hold', key, until]);
   for (const [sender, { serial, answer }] of table.senders) yield ['answered', sender, serial, answer];
-  for (const [name, { form, last }] of table.schedules) yield ['schedule', name, form, last];
+  for (const [name, { form, last, ran }] of table.schedules) yield ['schedule', name, form, last, ran];
   for (const [name, spec] of table.specs) yield ['spec', name, spec];
   for (const key of table.loose) yield ['storing', key];
 }

@@ -1,9 +1,11 @@
 // The in-memory state of a queue, and how each kind of fact changes it (`Table.apply`). It makes no decisions: `Core`
 // does.
 import { ClusterError } from '@muster/base';
+import { bytesOfLines, newestLines } from '../log-lines.ts';
 import { inlineBytes, type AddAnswer, type Attempt, type ScheduleSpec } from '../protocol.ts';
-import type { Fact, Finished, Gates } from './facts.ts';
-import { bytesOf, isStored, kept, historyOf, type Job, type Kept, type Run } from './job.ts';
+import type { Fact, Finished, Gates, Note, Span } from './facts.ts';
+import { Families } from './families.ts';
+import { bytesOf, isStored, kept, historyOf, textBytesOf, type Job, type Kept, type Run } from './job.ts';
 import type { Settings } from './settings.ts';
 import { RateWindow } from './rate-window.ts';
 
@@ -12,6 +14,8 @@ type Of<Kind> = Extract<Fact, readonly [Kind, ...unknown[]]>;
 /** Jobs by id, in order of arrival, with the bytes of their values. */
 export class JobList extends Map<string, Job> {
   bytes = 0;
+  /** See `textBytesOf`. */
+  textBytes = 0;
 }
 
 export interface Lease {
@@ -45,9 +49,14 @@ export class Table {
   readonly leases: Map<string, Lease> = new Map();
   /** The open jobs of each unique name. Only the first may run. */
   readonly uniques: Map<string, Job[]> = new Map();
-  readonly reserved: Map<string, { readonly id: string; readonly until: number }> = new Map();
+  /** By `reservationOf`. */
+  readonly reserved: Map<string, Of<'reserve'>> = new Map();
+  readonly families: Families = new Families();
   readonly senders: Map<string, { readonly serial: number; readonly answer: AddAnswer }> = new Map();
-  readonly schedules: Map<string, { readonly form: string; readonly last: number }> = new Map();
+  readonly schedules: Map<
+    string,
+    { readonly form: string; readonly last: number; readonly ran?: readonly Span[] | undefined }
+  > = new Map();
   /** The schedules that clients have set. */
   readonly specs: Map<string, ScheduleSpec> = new Map();
   /** The names of all jobs that a runner has ever offered. */
@@ -55,6 +64,8 @@ export class Table {
   inbox: readonly string[] = [];
   /** Keys in the store that no job has. */
   readonly loose: Set<string> = new Set();
+  /** How many jobs have each stored argument. A failed job shares its own with the job that `onFailed` adds. */
+  readonly #users: Map<Kept, number> = new Map();
   readonly starts: RateWindow;
   readonly keyStarts: RateWindow;
   /** How much work of a replay a snapshot would save, in jobs: the facts since the last one, and the values of removed jobs. */
@@ -96,9 +107,9 @@ export class Table {
     this.logged += 1;
     switch (fact[0]) {
       case 'add':
-        return this.put(this.made(fact));
+        return this.put(this.made(fact, fact[8]?.failure && this.#job(fact[8].failure.id).args));
       case 'reserve':
-        return void this.reserved.set(fact[1], { id: fact[2], until: fact[3] });
+        return void this.reserved.set(reservationOf(fact[1], fact[4]), fact);
       case 'answered':
         return this.#answered(fact);
       case 'lease':
@@ -123,10 +134,11 @@ export class Table {
       case 'pause':
         return void (this.isPaused = fact[1]);
       case 'names':
+        if (fact[2] !== undefined) return this.#note(fact[2]);
         return fact[1].forEach((name) => this.names.add(name));
       case 'schedule':
         if (fact[2] === undefined) return void this.schedules.delete(fact[1]);
-        return void this.schedules.set(fact[1], { form: fact[2], last: fact[3] });
+        return void this.schedules.set(fact[1], { form: fact[2], last: fact[3], ran: fact[4] });
       case 'spec':
         return this.#spec(fact);
       case 'inbox':
@@ -140,8 +152,28 @@ export class Table {
     }
   }
 
-  /** Creates a job that is in no list yet. */
-  made([, id, name, key, priority, addedAt, runAt, value, retrying, unique, carrier]: Of<'add'>): Job {
+  #note(note: Note): void {
+    if (note[0] === 'hold') (note[1] === undefined ? this.starts : this.keyStarts).holds.set(note[1] ?? '', note[2]);
+    else if (note[0] === 'progress' || note[0] === 'lines') this.#report(note);
+    else this.families.apply(note);
+  }
+
+  #report(note: Extract<Note, readonly ['progress' | 'lines', ...unknown[]]>): void {
+    const history = historyOf(this.#job(note[1]));
+    const run = history.run as Run;
+    if (note[0] === 'progress') {
+      history.progress = kept(note[2]) as string;
+      this.logged += note[2].length / bytesPerJob;
+      run.progresses = (run.progresses ?? 0) + 1;
+    } else {
+      history.logs = newestLines([...(history.logs ?? []), ...note[2]]);
+      run.lines = note[3];
+      this.logged += bytesOfLines(note[2]) / bytesPerJob;
+    }
+  }
+
+  /** Creates a job that is in no list yet. `shared`: the arguments of the failed job, which it has in place of its own. */
+  made([, id, name, key, priority, addedAt, runAt, value, retrying, unique, carrier]: Of<'add'>, shared?: Kept): Job {
     const job: Job = {
       id,
       name: this.#intern(name),
@@ -149,7 +181,7 @@ export class Table {
       priority,
       addedAt,
       runAt,
-      args: this.#taken(kept(value)),
+      args: shared ?? this.#taken(kept(value)),
       retrying,
       unique,
       serial: 0,
@@ -158,6 +190,7 @@ export class Table {
       behind: undefined,
       delayedAt: -1,
     };
+    if (isStored(job.args)) this.#users.set(job.args, (this.#users.get(job.args) ?? 0) + 1);
     return carrier === undefined ? job : Object.assign(job, { carrier });
   }
 
@@ -167,6 +200,7 @@ export class Table {
     job.serial = serial;
     list.set(job.id, job);
     list.bytes += bytesOf(job);
+    list.textBytes += textBytesOf(job);
     if (job.history?.finished === 'cancelled') this.cancelled += 1;
     if (job.unique === undefined || list !== this.open) return;
     this.uniques.set(job.unique, [...(this.uniques.get(job.unique) ?? []), job]);
@@ -176,6 +210,7 @@ export class Table {
     const list = this.#listOf(job);
     list.delete(job.id);
     list.bytes -= bytesOf(job);
+    list.textBytes -= textBytesOf(job);
     if (job.history?.finished === 'cancelled') this.cancelled -= 1;
     if (job.unique === undefined || list !== this.open) return;
     const others = this.uniques.get(job.unique)?.filter((other) => other !== job) ?? [];
@@ -292,6 +327,7 @@ export class Table {
     const history = historyOf(job);
     [history.finished, history.endedAt, history.result] = [finished, endedAt, result];
     this.put(job);
+    this.families.finished(job.id);
   }
 
   #retry([, id, at, isEarly]: Of<'retry'>): void {
@@ -313,10 +349,20 @@ export class Table {
     this.#takeOff(job);
     this.logged += bytesOf(job) / bytesPerJob;
     this.hasLeftovers ||= bytesOf(job) > inlineBytes;
-    for (const value of [job.args, job.history?.result])
-      if (typeof value === 'string' && isStored(value)) this.loose.add(value);
+    const { args, history: { result } = {} } = job;
+    if (typeof result === 'string' && isStored(result)) this.loose.add(result);
+    if (typeof args !== 'string' || !isStored(args)) return;
+    const users = (this.#users.get(args) ?? 1) - 1;
+    if (users > 0) this.#users.set(args, users);
+    else {
+      this.#users.delete(args);
+      this.loose.add(args);
+    }
   }
 }
+
+/** Reservations of 0.6 name no job. */
+export const reservationOf = (unique: string, job?: string): string => JSON.stringify([unique, job]);
 
 export function newerLog(): ClusterError {
   return new ClusterError('version_mismatch', 'A later version has written the log of the queue. Upgrade this node.');

@@ -24,27 +24,24 @@ export function summaryOf(job: Job, now: number): JobSummary {
   return { id, job: name, state: stateOf(job, now), key, priority, addedAt, runAt, endedAt: history?.endedAt, error };
 }
 
-export interface Progress {
-  readonly value: Uint8Array;
-  readonly version: string;
-}
-
-export function versionOf(job: Job, progress: Progress | undefined, now: number): string {
+export function versionOf(job: Job, now: number): string {
   const { run, attempts = [] } = job.history ?? {};
-  const attempt =
-    run?.gate === 'closed' ? attempts.at(-2)?.endedAt : (progress?.version ?? run?.fence ?? attempts.at(-1)?.endedAt);
-  return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${attempt}`;
+  const attempt = run?.gate === 'closed' ? attempts.at(-2)?.endedAt : (run?.fence ?? attempts.at(-1)?.endedAt);
+  return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${attempt} ${run?.progresses}`;
 }
 
-export function infoOf(job: Job, progress: Progress | undefined, now: number): PackedInfo {
-  const { attempts = [], result, run } = job.history ?? {};
+export function infoOf(job: Job, now: number): PackedInfo {
+  const { attempts = [], result, run, progress, logs } = job.history ?? {};
+  // An attempt that has begun does not show the progress of the one before.
+  const isOutdated = run !== undefined && run.gate !== 'closed' && run.progresses === undefined;
   return {
     ...summaryOf(job, now),
     attempts: run?.gate === 'closed' ? attempts.slice(0, -1) : [...attempts],
     args: inline(job.args),
     result: result === undefined ? undefined : inline(result),
-    progress: progress?.value,
-    version: versionOf(job, progress, now),
+    progress: progress === undefined || isOutdated ? undefined : Buffer.from(progress, 'latin1'),
+    logs,
+    version: versionOf(job, now),
   };
 }
 
@@ -56,8 +53,8 @@ export function finishedOf(table: Table, ids: readonly string[], now: number): F
     const job = table.find(id);
     if (job?.history?.finished === undefined) found.push(job === undefined ? 'unknown' : 'open');
     else {
-      const info = infoOf(job, undefined, now);
-      found.push({ ...info, args: true, attempts: [] });
+      const info = infoOf(job, now);
+      found.push({ ...info, args: true, attempts: [], progress: undefined, logs: undefined });
       bytes += Math.min(job.history.result?.length ?? 0, inlineBytes) + (info.error === undefined ? 0 : maxErrorBytes);
       if (bytes > messageBytes) break;
     }

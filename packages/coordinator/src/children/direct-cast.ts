@@ -34,6 +34,8 @@ export type DirectCastEnd =
 export interface DirectCastEvents {
   /** Packed. */
   progress(value: Uint8Array): void;
+  /** A line of `ctx.log`. */
+  log?(line: unknown): void;
   /** Called once and in a later tick, when neither the job nor any of its descendants runs any more. */
   ended(end: DirectCastEnd): void;
 }
@@ -144,6 +146,10 @@ export class DirectCast extends Ancestor implements CastHandler {
 
   progress(value: Uint8Array): void {
     this.#events.progress(value);
+  }
+
+  log(line: Uint8Array): void {
+    this.#events.log?.(this.#incarnation.codec.unpack(line));
   }
 
   value(bytes: Uint8Array): void {

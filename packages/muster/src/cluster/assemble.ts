@@ -137,6 +137,7 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
     entropy: seams.entropy,
     actor: (kind, key) => cluster.actor(kind, key),
     unpack: (bytes) => coordinator.codec.unpack(bytes),
+    leaving: coordinator.shuttingDown.signal,
   });
   observeCluster(coordinator);
   const subscribeTo: ClusterParts['subscribe'] = (kind, key, given) => {

@@ -215,6 +215,10 @@ class ChildNodes implements ManagedNodes {
     for (const node of this.#nodes) node.announceEnd();
   }
 
+  windDown(): void {
+    for (const node of this.#nodes) node.windDown();
+  }
+
   leaveQueues(ms: number): Promise<unknown> {
     return Promise.all(this.#nodes.map((node) => node.leaveQueues(ms)));
   }

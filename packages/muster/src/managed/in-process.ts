@@ -64,6 +64,10 @@ export class InProcessNodes implements ManagedNodes {
     this.#unmarkEnd = markEndIn(...this.#places.map(({ dataDir }) => dataDir));
   }
 
+  windDown(): void {
+    for (const node of this.#all) node.windDown();
+  }
+
   async leaveQueues(ms: number): Promise<void> {
     // A node that came up later would start actors from their old snapshots, and overwrite the last ones.
     // If all are up, they leave in this very tick, before a fatal signal cuts the service's link.

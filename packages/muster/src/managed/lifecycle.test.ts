@@ -20,6 +20,7 @@ function scripted({ savesAtClose = true, failing = '' } = {}) {
       reload: () => work('reload'),
       stopStarting: () => note('stop starting'),
       announceEnd: () => note('announce'),
+      windDown: () => undefined,
       leaveQueues: (ms) => work(`leave in ${ms}`),
       stop: () => work('stop'),
     },

@@ -22,6 +22,8 @@ export interface ManagedNodes {
   stopStarting(): void;
   /** The next run of the program waits for these nodes from now on. */
   announceEnd(): void;
+  /** From now on, the nodes start only queued jobs that somebody waits for. */
+  windDown(): void;
   /**
    * All nodes give their queued jobs back, while each can still reach the queues. Running jobs first get `ms` to
    * finish.
@@ -73,6 +75,8 @@ export class Lifecycle {
   seams(nodeOwner: NodeOwner = {}): Partial<Seams> {
     const willFinish = (): void => {
       this.#queues.dropGrace();
+      // Queues that end with the nodes would lose the other jobs.
+      if (this.#options.remedy === undefined) this.#options.nodes.windDown();
       this.#announceEnd();
     };
     return {

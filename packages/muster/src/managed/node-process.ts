@@ -212,6 +212,10 @@ export class NodeProcess {
     if (this.#child.connected) this.#child.send({ do: 'reload' }, () => undefined);
   }
 
+  windDown(): void {
+    if (this.#child.connected) this.#child.send({ do: 'wind-down' }, () => undefined);
+  }
+
   /** Makes the node give its queued jobs back, while the others still run. Running ones first get `ms` to finish. */
   async leaveQueues(ms: number = 0): Promise<void> {
     if (this.#address === '' || !this.#child.connected) return;

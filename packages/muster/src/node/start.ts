@@ -50,6 +50,8 @@ export interface WorkerNode {
    * close together, so that each can still reach the queues. Running jobs first get `ms` milliseconds to finish; default 0.
    */
   leaveQueues(ms?: number): Promise<void>;
+  /** From now on, only queued jobs that somebody waits for start here. @internal */
+  windDown(): void;
   /**
    * Ends links, jobs and executors at once. Actors have only 500 ms for their last snapshots, so `drain` a node with such actors. Resolves when
    * no process of the node is left. May be called twice.
@@ -117,6 +119,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     metrics: () => tree.metrics(),
     reloadTls: () => tree.reloadTls(),
     drain: (ms = constants.drain) => tree.drain(ms),
+    windDown: () => queues.windDown(),
     leaveQueues: async (ms = 0) => {
       if (ms > 0) await queues.finish(ms);
       actors.messages.isLenient = options.savesAtClose === true;

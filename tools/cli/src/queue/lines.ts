@@ -94,6 +94,8 @@ export function jobLines(job: JobInfo, now: number): string[] {
   return [
     ...Object.entries(facts).flatMap(([name, said]) => (said === undefined ? [] : `${name.padEnd(9)} ${said}`)),
     ...job.attempts.flatMap((attempt) => attemptLines(attempt, now)),
+    ...(job.logs.length === 0 ? [] : ['', 'Log:']),
+    ...job.logs.map(({ at, message, fields }) => `  ${moment(at, now)}  ${message} ${value(fields) ?? ''}`.trimEnd()),
   ].map(printable);
 }
 

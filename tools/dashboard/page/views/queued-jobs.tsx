@@ -15,10 +15,11 @@ const states = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancell
 /** Whether the visitor may change queues. Only a service can send commands to a queue. */
 export const mayChange = (): boolean => mayAct() && hello.value?.isInService === true;
 
-/** The newest jobs of a state, or one job with its attempts. */
+/** The newest jobs of a state, or one job with its attempts, progress and log. */
 export function QueuedJobs({ queue, query }: { readonly queue: string; readonly query: URLSearchParams }): JSX.Element {
   const asked = useAnswer<Listed<SeenJob>>('queued-jobs', { ...Object.fromEntries(query), queue }, 2_000);
   const jobs = asked.value?.list;
+  const { progress, logs = [] } = jobs?.[0] ?? {};
   const title = query.has('id') ? `A job of ${queue}` : `The newest ${query.get('state') ?? 'failed'} jobs of ${queue}`;
   const links = states.map((state) => (
     <a key={state} href={linkTo('queues', queue, { state })}>
@@ -40,6 +41,18 @@ export function QueuedJobs({ queue, query }: { readonly queue: string; readonly 
           )}
         </section>
       ))}
+      {progress !== undefined && (
+        <section class="attempt">
+          <h2>Progress</h2>
+          <pre>{progress}</pre>
+        </section>
+      )}
+      {logs.length > 0 && (
+        <section class="attempt">
+          <h2>Log</h2>
+          <pre>{logs.map(({ at, text }) => `${new Date(at).toLocaleTimeString()}  ${text}`).join('\n')}</pre>
+        </section>
+      )}
     </Frame>
   );
 }

@@ -136,10 +136,19 @@ function problemOf({ name, inboxError, unserved, isPaused, renamedTo }: QueueInf
   );
 }
 
-function formatted({ error, attempts, ...job }: SeenJob, format: (message: string) => string): SeenJob {
+function formatted({ error, attempts, progress, logs, ...job }: SeenJob, format: (message: string) => string): SeenJob {
   const shown = attempts?.map(({ error: thrown, ...attempt }) => ({
     ...attempt,
-    error: thrown && { ...thrown, message: format(thrown.message), stack: thrown.stack && format(thrown.stack) },
+    error: thrown && {
+      name: thrown.name,
+      code: thrown.code,
+      message: format(thrown.message),
+      stack: thrown.stack && format(thrown.stack),
+    },
   }));
-  return { ...job, error: error && format(error), ...(shown && { attempts: shown }) };
+  const reports = logs && {
+    progress: progress && format(progress),
+    logs: logs.map(({ at, text }) => ({ at, text: format(text) })),
+  };
+  return { ...job, error: error && format(error), ...(shown && { attempts: shown }), ...reports };
 }

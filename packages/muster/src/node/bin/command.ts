@@ -122,7 +122,7 @@ function hasParent({ peers }: WorkerOptions): boolean {
 }
 
 interface ParentCommand {
-  readonly do?: 'peers' | 'leave-queues' | 'reload';
+  readonly do?: 'peers' | 'wind-down' | 'leave-queues' | 'reload';
   readonly peers?: readonly string[];
   readonly ms?: number;
 }
@@ -137,6 +137,7 @@ function obeyParent(node: WorkerNode, options: WorkerOptions, output: Output): v
   const answer = (): void => void process.send?.('left-queues', () => undefined);
   const leave = (then: () => void, ms?: number): void => void node.leaveQueues(ms).then(then);
   if (!hasParent(options)) return;
+  fromParent('wind-down', () => node.windDown());
   fromParent('leave-queues', ({ ms }) => leave(answer, ms));
   fromParent('reload', () => reloadAll(node, options, output));
   // The parent has died.

@@ -1,0 +1,106 @@
+import { describe, expect, it } from 'vitest';
+import { argsOf, Bench, crashed, done, sources, threw } from '../../test/bench.ts';
+import type { Start } from '../protocol.ts';
+
+/** Lets an attempt add children and wait for them. Resolves when the queue knows of the wait. */
+async function split(bench: Bench, parent: Start, pages: readonly unknown[], options = {}) {
+  const queue = bench.queueIn(parent);
+  const children = await bench.soon(Promise.all(pages.map((page) => queue.add('b', page, options))));
+  const results = Promise.allSettled(children.map((child) => child.result()));
+  await bench.clock.settle();
+  return { ids: children.map(({ id }) => id), results };
+}
+
+describe('A queued job that waits for its children', () => {
+  const limits = [{ perNode: 1 }, { concurrency: 1 }, { perKey: { concurrency: 1 } }];
+  it.each(limits.flatMap((limit) => sources.map((source) => [limit, source] as const)))(
+    'lends its slot to one of them at a time, and not to another parent (%j, %s)',
+    async (limit, source) => {
+      const bench = new Bench(limit);
+      for (const name of ['first', 'second']) await bench.add('a', name, { key: 'k', priority: 255 });
+      const runner = bench.runner();
+      const [parent] = await runner.take();
+      await split(bench, parent!, [1, 2], { key: 'k' });
+      bench.restartFrom(source);
+      for (const page of [1, 2]) {
+        const starts = await runner.take();
+        expect(starts.map(argsOf)).toEqual([page]);
+        await runner.end(starts[0]!);
+      }
+      expect(await runner.take()).toEqual([]);
+      await runner.end(parent!);
+      expect(await runner.workOff()).toEqual(['second']);
+    },
+  );
+
+  it('runs a tree depth first, so that the waiting jobs stay few', async () => {
+    const bench = new Bench({ concurrency: 1 });
+    await bench.add('a');
+    const runner = bench.runner();
+    await split(bench, (await runner.take())[0]!, ['left', 'right']);
+    await split(bench, (await runner.take())[0]!, ['leaf'], { delay: 1_000 });
+    expect(await runner.take()).toEqual([]);
+    await bench.clock.pass(1_000);
+    expect((await runner.take()).map(argsOf)).toEqual(['leaf']);
+  });
+
+  it.each(sources)('finds them again after a crash: the completed stay, the failed run again (%s)', async (source) => {
+    const bench = new Bench({ attempts: 1, keep: { completed: { count: 0 }, failed: { count: 0 } }, lease: 600_000 });
+    await bench.add('a');
+    const runner = bench.runner();
+    const [parent] = await runner.take();
+    const { ids } = await split(bench, parent!, ['same', 'same']);
+    const [one, two] = await runner.take();
+    await runner.end(one!, done('kept'));
+    await runner.end(two!, threw());
+    await runner.end(parent!, crashed);
+    bench.restartFrom(source);
+    await bench.clock.pass(10_000);
+    const [again] = await runner.take();
+    const second = await split(bench, again!, ['same', 'same']);
+    expect(second.ids).toEqual(ids);
+    const starts = await runner.take();
+    expect(starts.map(({ id }) => id)).toEqual([ids[1]]);
+    await runner.end(starts[0]!, done('again'));
+    expect(await bench.soon(second.results)).toMatchObject([{ value: 'kept' }, { value: 'again' }]);
+    await runner.end(again!);
+    await bench.clock.pass(10_000);
+    expect(bench.table.completed.size + bench.table.families.size).toBe(0);
+  });
+
+  it('takes them along when it is cancelled, but not a child that it does not wait for', async () => {
+    const bench = new Bench();
+    const id = await bench.add('a');
+    const runner = bench.runner();
+    const [parent] = await runner.take();
+    const free = await bench.soon(bench.queueIn(parent).add('a', 'free'));
+    const { ids } = await split(bench, parent!, [1]);
+    bench.owner.ask({ op: 'cancel', id });
+    await runner.end(parent!, { is: 'interrupted' });
+    expect(await bench.queue.get(ids[0]!)).toMatchObject({ state: 'cancelled' });
+    expect(await bench.queue.get(free.id)).toMatchObject({ state: 'waiting' });
+  });
+
+  it('is refused a wait for itself, for its parent, and for a job behind its own unique name', async () => {
+    const bench = new Bench();
+    const id = await bench.add('a', 0, { unique: 'u' });
+    const runner = bench.runner();
+    const [parent] = await runner.take();
+    const refused = { code: 'deadlock' };
+    await expect(bench.soon(bench.queueIn(parent).result(id))).rejects.toMatchObject(refused);
+    expect(await (await split(bench, parent!, [1], { unique: 'u' })).results).toMatchObject([{ reason: refused }]);
+    await split(bench, parent!, [2]);
+    const [child] = await runner.take();
+    await expect(bench.soon(bench.queueIn(child).result(id))).rejects.toMatchObject(refused);
+  });
+
+  it('adds ordinary jobs to a queue on a node of 0.6', async () => {
+    const bench = new Bench();
+    await bench.add('a');
+    bench.isOld = true;
+    const runner = bench.runner();
+    const { results } = await split(bench, (await runner.take())[0]!, [1]);
+    await runner.end((await runner.take())[0]!, done('page'));
+    expect(await bench.soon(results)).toMatchObject([{ value: 'page' }]);
+  });
+});

@@ -1,0 +1,78 @@
+// The stored relations between queued jobs and the jobs that they add or wait for. `Children` decides by them.
+import type { ParentName } from '../protocol.ts';
+import type { Note } from './facts.ts';
+
+/** What an unfinished job, of this queue or another, has to do with the jobs of this one. */
+export interface Family {
+  /** The jobs that it has added. They are kept. */
+  readonly children: Set<string>;
+  /** The unfinished jobs for which its latest attempt waits. */
+  readonly awaited: Set<string>;
+  /** Of that attempt. */
+  fence: number;
+  /** The parent, and all jobs that wait for it, however indirectly. */
+  chain: readonly ParentName[];
+  /** Whether it waits for a job of another queue. */
+  waitsElsewhere: boolean;
+}
+
+type FamilyNote = Extract<Note, readonly ['child' | 'wait' | 'release', ...unknown[]]>;
+
+/** The families of a queue, by their parent. Like the rest of the table, only facts change them. */
+export class Families extends Map<ParentName, Family> {
+  readonly parentOf: Map<string, ParentName> = new Map();
+  readonly waitersOf: Map<string, Set<ParentName>> = new Map();
+
+  apply(note: FamilyNote): void {
+    if (note[0] === 'release') return this.release(note[1]);
+    const parent = note[1];
+    const family = this.#familyOf(parent);
+    if (note[0] === 'child') {
+      family.children.add(note[2]);
+      this.parentOf.set(note[2], parent);
+      return;
+    }
+    const { fence, chain, begun, ended, waitsElsewhere } = note[2];
+    for (const id of fence === family.fence ? ended : family.awaited) this.#endWait(parent, id);
+    Object.assign(family, { fence, chain, waitsElsewhere });
+    for (const id of begun) {
+      family.awaited.add(id);
+      this.waitersOf.set(id, (this.waitersOf.get(id) ?? new Set<ParentName>()).add(parent));
+    }
+  }
+
+  /** A job of this queue has finished. */
+  finished(id: string): void {
+    if (this.size === 0) return;
+    for (const parent of this.waitersOf.get(id) ?? []) this.#endWait(parent, id);
+    this.release(`/${id}`);
+  }
+
+  release(parent: ParentName): void {
+    const { children = [], awaited = [] } = this.get(parent) ?? {};
+    for (const id of children) this.parentOf.delete(id);
+    for (const id of awaited) this.#endWait(parent, id);
+    this.delete(parent);
+  }
+
+  /** The notes that would lead to this state. */
+  *notes(): Generator<Note> {
+    for (const [parent, { children, awaited, ...wait }] of this) {
+      for (const id of children) yield ['child', parent, id];
+      yield ['wait', parent, { ...wait, begun: [...awaited], ended: [] }];
+    }
+  }
+
+  #familyOf(parent: ParentName): Family {
+    if (!this.has(parent))
+      this.set(parent, { children: new Set(), awaited: new Set(), fence: 0, chain: [], waitsElsewhere: false });
+    return this.get(parent) as Family;
+  }
+
+  #endWait(parent: ParentName, id: string): void {
+    this.get(parent)?.awaited.delete(id);
+    const waiters = this.waitersOf.get(id);
+    waiters?.delete(parent);
+    if (waiters?.size === 0) this.waitersOf.delete(id);
+  }
+}
