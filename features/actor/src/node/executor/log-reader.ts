@@ -27,10 +27,7 @@ export class LogReader {
   /** The position of the entry that is sent to the agent next. */
   nextPosition(): Promise<number> {
     const { host } = this.#actor;
-    const position = host.ask(this.#actor, 'position', new Uint8Array(0)).then((page) => readPage(page).first);
-    // It fails if the actor ends, which only a reader must hear.
-    position.catch(() => undefined);
-    return position;
+    return host.ask(this.#actor, 'position', new Uint8Array(0)).then((page) => readPage(page).first);
   }
 
   /** Undefined: the log was trimmed there. @throws ClusterError if the store fails */

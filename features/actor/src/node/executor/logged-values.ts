@@ -150,8 +150,10 @@ export class ValuesInLog implements LoggedValues {
     const written: Promise<number>[] = [];
     for await (const piece of piecesOf(this.#expanded(packed, moves))) {
       if (!goesOn()) return;
-      const position = this.#reader.nextPosition();
-      const saved = host.ask(this.#actor, 'append', packEntry(entryKinds.snapshotPiece, piece)).then(() => position);
+      const entry = packEntry(entryKinds.snapshotPiece, piece);
+      const saved = Promise.all([this.#reader.nextPosition(), host.ask(this.#actor, 'append', entry)]).then(
+        ([position]) => position,
+      );
       saved.catch(() => undefined); // It is awaited later.
       if (written.push(saved) === piecesAtOnce) positions.push(...(await Promise.all(written.splice(0))));
     }
@@ -183,7 +185,14 @@ export class ValuesInLog implements LoggedValues {
 }
 
 function consecutive(first: number | Promise<number>): Source {
-  return async (piece) => (await first) + piece;
+  let known = first;
+  // A promise that is kept would keep the message in whose context it was made, with all its arguments.
+  if (typeof first !== 'number')
+    first.then(
+      (position) => (known = position),
+      () => undefined,
+    );
+  return async (piece) => (await known) + piece;
 }
 
 function listed(positions: readonly number[]): Source {

@@ -250,6 +250,29 @@ export class Journal {
     return values.length === 0 ? empty : packPage(first, values);
   }
 
+  /** The position that the next entry gets. */
+  get nextPosition(): number {
+    return this.#last + (this.#opening === undefined ? 1 : 2);
+  }
+
+  /** A page of about `bytes` that begins at a position. It has no entries if that was trimmed. @throws LogError */
+  async entries(first: number, bytes: number): Promise<Uint8Array> {
+    if (first + bytes / pieceBytes > this.#saved + 1) await new Promise<void>((resolve) => this.whenSaved(resolve));
+    if (this.#isLost) throw notSaved();
+    const values: Uint8Array[] = [];
+    let left = bytes;
+    try {
+      for await (const { position, value } of this.#options.log.read({ after: first - 1 })) {
+        values.push(value);
+        left -= value.length;
+        if (left <= 0 || position >= this.#saved) break;
+      }
+    } catch (error) {
+      endIfGone(error);
+    }
+    return packPage(first, values);
+  }
+
   /** Writes a list of events. `saved` is called when it is durable. `changes` and `sent` are saved with it, or not at all. */
   record(
     events: Uint8Array,

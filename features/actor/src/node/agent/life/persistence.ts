@@ -10,6 +10,7 @@ import { StorageChangeGuard } from './storage-change-guard.ts';
 import type { MessageLife } from '../journal/output-gate.ts';
 import { OutputGate } from '../journal/output-gate.ts';
 import type { Journal, JournalLoss } from '../journal/journal.ts';
+import { packPage, readRange } from '../journal/journal-entry.ts';
 import type { ReminderRun } from '../reminders/schedule.ts';
 import { SnapshotWriter } from '../snapshots/snapshot-writer.ts';
 import type { OpenLog, DurableLifecycle } from '../journal/durable-lifecycle.ts';
@@ -101,7 +102,8 @@ export class Persistence {
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
     // An executor of 0.6 refuses features without their flags.
-    return codec.pack({ key, handles: true, confirms: true, plans: true, steps: true, timers: true, recurs: true });
+    const flags = { handles: true, confirms: true, plans: true, steps: true, timers: true, recurs: true };
+    return codec.pack({ key, ...flags, reads: true });
   }
 
   #waitFor<T>(answer: Promise<T>): Promise<T> {
@@ -117,6 +119,8 @@ export class Persistence {
     if (operation === 'replay' && this.#rules.isOwn === true) return this.#waitFor(journal.page());
     if (operation === 'replay') return this.#waitFor(journal.page().then((page) => this.#storageGuard.replayed(page)));
     if (operation === 'saved') return journal.saved().then(() => payload);
+    if (operation === 'position') return packPage(journal.nextPosition, []);
+    if (operation === 'entries') return journal.entries(...readRange(payload));
     if (operation === 'append') return journal.append(payload);
     const refusal = operation === 'remind' ? this.#openLog?.schedule?.remind(payload) : undefined;
     if (refusal !== undefined) throw refusal;
