@@ -4,6 +4,7 @@ import type { SpawnLimits } from '../contract/executor.ts';
 import type { PoolSettings } from './pool-options.ts';
 import type { CpuAdmission } from './cpu-admission.ts';
 import { MemoryBudget } from './memory-budget.ts';
+import type { MemoryGuard } from './memory-guard.ts';
 import type { JobCpuUsage } from './job-cpu-usage.ts';
 import type { Waiters } from './waiters.ts';
 import type { PoolRequest } from './requests.ts';
@@ -13,6 +14,8 @@ import { extraCapacity, freeCapacityOf, isIdle } from './entries.ts';
 /** Tells `ExecutorSpawner` how many free executors the pool needs for each spawn key, within the processors and the memory. */
 export class Demand {
   readonly defaultSpawnKey: string;
+  /** Undefined: the node is in no container. */
+  guard: MemoryGuard | undefined;
   readonly #settings: PoolSettings;
   readonly #entries: ReadonlySet<PoolEntry>;
   readonly #cpu: CpuAdmission;
@@ -82,6 +85,7 @@ export class Demand {
 
   /** An executor whose job is brief is as good as a spare. */
   sparesOf(spawnKey: string): number {
+    if (this.guard?.isTight === true) return 0;
     const spares = spawnKey === this.defaultSpawnKey ? this.#settings.spares : Math.min(1, this.#settings.spares);
     const brief = [...this.#cpu.usages].filter(({ entry, isBrief }) => isBrief && entry.spawnKey === spawnKey).length;
     return Math.max(0, spares - brief, brief > 0 ? this.#cpu.lacking : 0);

@@ -5,8 +5,10 @@
 //   release            an exclusive executor settles: it becomes a spare if its job left nothing behind, or ends
 //
 // `CpuAdmission` and `Demand` bound the pool's growth, `JobPrefetch` queues short jobs inside busy executors,
-// `Suspensions` handles jobs that wait for children, and `IdleEvictor` ends surplus executors.
+// `Suspensions` handles jobs that wait for children, `IdleEvictor` ends surplus executors, and `MemoryGuard`
+// those for which the container has no memory.
 
+import { totalmem } from 'node:os';
 import { onAbort } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
@@ -20,6 +22,7 @@ import type {
   Suspension,
   ExecutorRequest,
 } from '../contract/executor.ts';
+import { capacity } from './capacity.ts';
 import type { Decision, Occasion, Refusal } from './decide.ts';
 import { decide } from './decide.ts';
 import { Demand, keyOf } from './demand.ts';
@@ -69,7 +72,7 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
   const launcher = await Launcher.open(options, { clock, warn });
   const pool = new Pool({ ...settings, jobs, node, spawnLimits, clock, warn, metrics }, launcher);
   try {
-    await pool.open();
+    await Promise.all([pool.open(), capacity.memory < totalmem() && pool.guardMemory()]);
     return pool;
   } catch (error) {
     await pool.close();
@@ -182,6 +185,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   open(): Promise<void> {
     return this.#spawner.open();
+  }
+
+  /** Keeps the node's container from running out of memory. */
+  async guardMemory(): Promise<void> {
+    const { MemoryGuard } = await import('./memory-guard.ts'); // Loaded only when needed.
+    if (this.#closing === undefined) this.#demand.guard = new MemoryGuard(this.#settings.clock, this.#entries);
   }
 
   reload(): Promise<void> {
@@ -449,6 +458,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   async #close(): Promise<void> {
     this.#waiters.refuse(this.#spawner.unavailable('The node is closing.'));
     this.#cpu.stop();
+    this.#demand.guard?.stop();
     this.#evictor.stop();
     this.#priorities.stop();
     await this.#spawner.stop();

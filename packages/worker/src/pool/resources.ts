@@ -19,7 +19,7 @@ export interface Resources {
 /** Reads the limit of one cgroup of either version. `Infinity`: no limit. */
 type Limit = (group: string) => number;
 
-const limits: Readonly<Record<'cpu' | 'memory' | 'pids', Limit>> = {
+export const limits: Readonly<Record<'cpu' | 'memory' | 'pids', Limit>> = {
   cpu(group) {
     const [quota, period] = (read(group, 'cpu.max') ?? '').split(' ');
     if (period !== undefined) return numberIn(quota) / Number(period);
@@ -57,17 +57,17 @@ function processors(): number {
   return allowed || availableParallelism();
 }
 
-function withParents(group: string | undefined): string[] {
+export function withParents(group: string | undefined): string[] {
   if (group === undefined) return [];
   return group === dirname(group) ? [] : [group, ...withParents(dirname(group))];
 }
 
 /** Undefined: there is no such limit, or no cgroup. That is usual, and an error takes long to make. */
-function read(folder: string, file: string): string | undefined {
+export function read(folder: string, file: string): string | undefined {
   const path = join(folder, file);
   return existsSync(path) ? orUndefined(() => readFileSync(path, 'latin1').trim()) : undefined;
 }
 
-function numberIn(text: string = 'max'): number {
+export function numberIn(text: string = 'max'): number {
   return text === 'max' ? Infinity : Number(text);
 }

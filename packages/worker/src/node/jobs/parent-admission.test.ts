@@ -127,6 +127,43 @@ describe('Calls of a job that has had children', () => {
     );
   }, 120_000);
 
+  it('all finish if a job makes the burst, whether or not its levels have the same name', async () => {
+    const shape = fc.record({
+      count: fc.integer({ min: 17, max: 50 }),
+      levels: fc.array(fc.constantFrom('parent', 'other'), { minLength: 1, maxLength: 3 }),
+      width: fc.integer({ min: 1, max: 2 }),
+      ms: fc.constantFrom(0, 200, 3_000, 12_000),
+      loads: fc.constantFrom(5, 90, 1_500),
+    });
+    await fc.assert(
+      fc.asyncProperty(shape, async ({ count, levels, width, ms, loads }) => {
+        const node = await Node.open(roomy);
+        node.pool.habits.loads = loads;
+        let work = leaf(ms);
+        for (const name of levels) work = { name, children: Array<Work>(width).fill(work) };
+        node.cast(parentOf(...Array<Work>(count).fill(work)));
+        await node.run(3_000_000);
+        expect([node.failures, node.left]).toEqual([[], 0]);
+      }),
+      { numRuns: rounds(30, 3) },
+    );
+  }, 120_000);
+
+  it('are only a few at a time while memory is short, also if a job makes them', async () => {
+    const node = await Node.open({ memory: { limit: 100, nodes: 1, used: () => 80, of: () => 1 } });
+    node.cast({ name: 'other', children: Array<Work>(30).fill(parentOf(leaf(1_500))) });
+    await node.run();
+    expect([node.peak, node.failures, node.left]).toEqual([5, [], 0]);
+  });
+
+  it('all begin if a job makes them, they need each other, and the node can hold them', async () => {
+    const node = await Node.open(roomy);
+    const meets = parentOf({ name: 'leaf', isDone: () => node.begun.length === most });
+    node.cast({ name: 'other', children: Array<Work>(most - 1).fill(meets) });
+    await node.run(20_000);
+    expect([node.failures, node.left]).toEqual([[], 0]);
+  });
+
   it('all begin if they need each other, and the node can hold them', async () => {
     const node = await Node.open();
     node.burst(most, parentOf({ name: 'leaf', isDone: () => node.begun.length === most }));
@@ -214,12 +251,11 @@ describe('Calls of a job that has had children', () => {
       return { node, free: () => (free += 1) };
     }
 
-    it('let other jobs and children of the same name pass, and begin by priority unless they are cancelled', async () => {
+    it('let other jobs pass, and begin by priority unless they are cancelled', async () => {
       const { node, free } = await full();
       const [usual = 0, cancelled = 0] = node.burst(2, parentOf(leaf(0)));
       const urgent = node.cast(parentOf(leaf(0)), { priority: 200 });
       node.cast({ name: 'other' });
-      node.cast({ name: 'parent' }, { isChild: true });
       await node.bench.kill(cancelled);
       await node.run(1_000);
       const rest = node.bench.jobs.all.slice(2 * most);

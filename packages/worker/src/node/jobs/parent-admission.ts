@@ -1,14 +1,15 @@
 // Limits how many parents (jobs that wait for child jobs) run on a node at once.
 
 import type { Clock } from '@muster/rexi';
-import type { Executors } from '../../contract/executor.ts';
+import type { Executors, RoomForParents } from '../../contract/executor.ts';
 import { FairJobQueue } from '../../pool/fair-job-queue.ts';
+import { decideChild } from './child-admission.ts';
 import type { JobTable } from './job-table.ts';
 import type { Job } from './job.ts';
 import { releaseSlot } from './job.ts';
 
 // A parent keeps its process while it waits, and a node can hold only so many. So further calls of a job that has had children wait here,
-// without a slot or an executor. Children never do. A call is held back while
+// without a slot or an executor. `decideChild` has the rules for children. Any other call is held back while
 //
 //   the node is full      all slots for parents are taken, or memory is short. It begins anyway once no parent has got an answer for `stallMs`,
 //                         since they may be waiting for it. If there is no slot then, its requests fail with `overloaded`.
@@ -63,6 +64,13 @@ export class ParentAdmission {
   readonly #held: Set<Job> = new Set();
   readonly #children: Set<Job> = new Set();
   readonly #waitingChildren: Set<Job> = new Set();
+  /** The children that are held back, in the order of their arrival. Those that have ended meanwhile are not in `#held`. */
+  readonly #heldChildren: Job[] = [];
+  /** Children that were held back and released, and have not begun yet. */
+  readonly #releasedChildren: Set<Job> = new Set();
+  /** The child that has passed last, until it ends or the next one of its chain arrives. */
+  #chain: Job | undefined;
+  #passedAt = -Infinity;
   #progressAt = 0;
   #isPolling = false;
   #isWaking = false;
@@ -78,6 +86,8 @@ export class ParentAdmission {
 
   addChild(job: Job): void {
     this.#children.add(job);
+    if (this.#chain !== undefined && this.#options.isWaiting(this.#chain) && this.#callsOf(job) !== undefined)
+      this.#chain = undefined;
     if (job.kind.host === undefined) this.#waitingChildren.add(job);
     job.exitListeners.push(() => {
       this.#children.delete(job);
@@ -114,18 +124,51 @@ export class ParentAdmission {
   /** Holds the job back if it must not begin now. Returns whether it has. */
   holds(job: Job): boolean {
     const calls = this.#callsOf(job);
-    if (calls === undefined || this.#children.has(job)) return false;
+    if (calls === undefined) return false;
+    if (this.#children.has(job)) return this.#holdsChild(job);
     const hasWaited = calls.released.has(job);
     const isNext = hasWaited || job.state === 'placing';
     if (calls.running.has(job) || ((isNext || calls.held.size === 0) && this.#hasRoom(calls, hasWaited))) return false;
+    this.#hold(job, calls.released.delete(job));
+    const priority = isNext ? job.priority + 0.5 : job.priority;
+    calls.held.enqueue(job, { id: job.task.ref, client: job.session.incarnation, priority });
+    return true;
+  }
+
+  #holdsChild(job: Job): boolean {
+    if (job === this.#chain || this.#parents.has(job) || this.#admitsChild(job)) return false;
+    this.#hold(job, this.#releasedChildren.delete(job));
+    const older = this.#heldChildren.findLastIndex(({ task }) => task.id < job.task.id);
+    this.#heldChildren.splice(older + 1, 0, job);
+    return true;
+  }
+
+  #hold(job: Job, hasWaited: boolean): void {
     job.state = 'queued';
     releaseSlot(job);
     if (this.#held.size === 0 && !hasWaited) this.#progressAt = this.#options.clock.now();
-    calls.released.delete(job);
     this.#held.add(job);
-    const priority = isNext ? job.priority + 0.5 : job.priority;
-    calls.held.enqueue(job, { id: job.task.ref, client: job.session.incarnation, priority });
     this.#pollLater();
+  }
+
+  #admitsChild(job: Job): boolean {
+    const { clock, executors, isWaiting } = this.#options;
+    const room = executors.roomForParents?.();
+    const now = clock.now();
+    if (room === undefined || (this.#held.size > 0 && this.#isStalled(now))) return true;
+    const taken = this.#taken(room);
+    const decision = decideChild({
+      taken,
+      usual: (1 - reserve) * room.most,
+      most: room.most,
+      isMemoryShort: taken >= minSlots && room.isMemoryShort,
+      continuesChain: this.#chain === undefined,
+      isOverdue: now - this.#passedAt >= passMs && this.#chain?.executor !== undefined,
+      hasRunningLeaf: () => [...this.#children].some((child) => child.executor !== undefined && !isWaiting(child)),
+    });
+    if (decision !== 'passes') return decision === 'begins';
+    this.#chain = job;
+    this.#passedAt = this.#progressAt = now;
     return true;
   }
 
@@ -135,6 +178,7 @@ export class ParentAdmission {
     const calls = this.#callsOf(job);
     if (calls === undefined) return;
     this.#parents.add(job);
+    if (this.#releasedChildren.delete(job)) this.#wakeSoon();
     if (this.#children.has(job)) return;
     calls.running.add(job);
     calls.released.delete(job);
@@ -151,10 +195,12 @@ export class ParentAdmission {
     const calls = this.#callsOf(job);
     if (calls === undefined) return;
     this.#parents.delete(job);
+    this.#releasedChildren.delete(job);
+    if (this.#chain === job) this.#chain = undefined;
     calls.running.delete(job);
     if (calls.latest?.job === job) calls.latest = undefined;
     calls.released.delete(job);
-    if (this.#held.delete(job)) calls.held.remove(job.task.ref);
+    if (this.#held.delete(job) && !this.#children.has(job)) calls.held.remove(job.task.ref);
     this.#wakeSoon();
   }
 
@@ -171,7 +217,7 @@ export class ParentAdmission {
     const room = executors.roomForParents?.();
     const now = clock.now();
     if (room === undefined || (hasWaited && this.#isStalled(now))) return true;
-    const taken = room.waiting + [...this.#parents].filter((job) => !isWaiting(job)).length;
+    const taken = this.#taken(room);
     const size = Math.min(room.most, this.#sizeOf(calls));
     const needed = calls.running.size * size;
     // Calls that have begun may not have made all their parents yet.
@@ -182,11 +228,16 @@ export class ParentAdmission {
     return !isCrowded || (hasWaited && now - (calls.latest?.at ?? -Infinity) >= passMs);
   }
 
+  #taken({ waiting }: RoomForParents): number {
+    return waiting + [...this.#parents].filter((job) => !this.#options.isWaiting(job)).length;
+  }
+
   #wakeSoon(): void {
-    if (this.#held.size === 0 || this.#isWaking) return;
+    if (this.#held.size + this.#heldChildren.length === 0 || this.#isWaking) return;
     this.#isWaking = true;
     this.#options.clock.soon(() => {
       this.#isWaking = false;
+      this.#releaseChildren();
       for (const calls of this.#calls.values()) this.#release(calls);
     });
   }
@@ -196,6 +247,16 @@ export class ParentAdmission {
       const job = calls.held.dequeue() as Job;
       this.#held.delete(job);
       calls.released.add(job);
+      this.#options.place(job);
+    }
+  }
+
+  #releaseChildren(): void {
+    for (let job = this.#heldChildren.at(-1); job !== undefined; job = this.#heldChildren.at(-1)) {
+      if (this.#held.has(job) && (this.#releasedChildren.size >= maxReleased || !this.#admitsChild(job))) return;
+      this.#heldChildren.pop();
+      if (!this.#held.delete(job)) continue;
+      this.#releasedChildren.add(job);
       this.#options.place(job);
     }
   }
