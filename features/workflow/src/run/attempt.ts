@@ -175,7 +175,16 @@ export async function perform(
   const { signal, ref, trace, node, shard, deadline, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
-    ...{ signal, ref, trace, node, shard, deadline, store, document, isDryRun, attempt: attempt.attempt },
+    signal,
+    ref,
+    trace,
+    node,
+    shard,
+    deadline,
+    store,
+    document,
+    isDryRun,
+    attempt: attempt.attempt,
     get dataDir() {
       return ctx.dataDir;
     },
