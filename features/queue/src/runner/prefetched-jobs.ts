@@ -42,6 +42,11 @@ export class PrefetchedJobs {
     return pace < minPrefetch ? 0 : Math.min(pace, maxPrefetch);
   }
 
+  /** Whether jobs have lately completed within milliseconds of each other. */
+  areShort(now: number): boolean {
+    return this.#paceAt(now) >= minPrefetch / 2;
+  }
+
   #paceAt(now: number): number {
     return this.#pace * Math.exp((this.#pacedAt - now) / paceMs);
   }

@@ -54,6 +54,8 @@ interface Sent {
 const retries = { first: 50, max: 1_000 };
 /** Between two messages that are sent for progress and log lines alone. */
 const progressMs = 200;
+/** After a short job has started, its end is likely to come within this many ms, and to save a message with nothing to say. */
+const endSoonMs = 5;
 /** Until a queue has said what its lease is. */
 const defaultLease = 20_000;
 /** The bytes that an ended attempt takes in a message, beside its result or error. */
@@ -108,6 +110,8 @@ export class RunnerCore {
   #retryAt = -Infinity;
   #deliverAt = -Infinity;
   #progressAt = -Infinity;
+  /** No message without news is sent before this time. */
+  #quietUntil = -Infinity;
   /** It takes no jobs before this time, since its node has refused one. */
   #pausedUntil: number | undefined;
   #giveUpAt = Infinity;
@@ -313,6 +317,7 @@ export class RunnerCore {
       const start = this.#prefetched.take();
       if (start === undefined) return;
       this.#start(start);
+      if (this.#prefetched.areShort(now)) this.#quietUntil = now + endSoonMs;
     }
   }
 
@@ -360,7 +365,8 @@ export class RunnerCore {
   #sendAt(): number {
     if (this.hasLeft) return Infinity;
     for (const { wait } of this.#sent.values()) if (!wait) return Infinity;
-    if (this.#sent.size === 0 || this.#hasNews || this.#ended.length > 0) return this.#retryAt;
+    if (this.#hasNews || this.#ended.length > 0) return this.#retryAt;
+    if (this.#sent.size === 0) return Math.max(this.#retryAt, this.#quietUntil);
     return this.#reporting.size > 0 ? Math.max(this.#retryAt, this.#progressAt) : Infinity;
   }
 

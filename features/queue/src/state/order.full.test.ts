@@ -77,7 +77,7 @@ class Order {
       ? {}
       : life.pick([{}, {}, { delay: life.int(60) }, { at: now - 30 + life.int(90) }]);
     this.#tell('add', id, name, key, priority, unique, time);
-    const twin = unique && this.#open.findLast((job) => job.unique === unique.name);
+    const twin = unique && this.#open.findLast((job) => job.unique === unique.name && job.name === name);
     const instead = twin !== undefined && (second === 'drop' || !twin.isRunning) ? twin.id : undefined;
     assert.equal(this.#core.addOne({ id, job: name, key, priority, unique, args, ...time }, now), instead);
     if (instead !== undefined && second !== 'replace') return;

@@ -1,6 +1,6 @@
 // The promises of a queue. It compares what the log has saved with what has really run, and uses nothing of the queue's own table.
 import { ValueCodec } from '@muster/rexi';
-import type { Outcome, Start } from '../../src/protocol.ts';
+import type { FailedJob, Outcome, Start } from '../../src/protocol.ts';
 import type { Fact, Finished } from '../../src/state/facts.ts';
 import type { Rate, Settings } from '../../src/state/settings.ts';
 import type { World } from './world.ts';
@@ -14,13 +14,19 @@ export const copy = <T>(value: T): T => unpack(codec.pack(value)) as T;
 /** Arguments and results. Each add has a number of its own, and a result has the fence of its attempt. */
 export interface Numbered {
   readonly number: number;
+  /** The job adds two children, whose numbers are negative, and waits for them. */
+  readonly isParent?: boolean;
+  /** Of a child: the id of its parent. */
+  readonly parent?: string;
   readonly padding?: Uint8Array | undefined;
 }
 
 export const numberOf = (value: unknown): number | undefined =>
   (unpack(value as Uint8Array) as Numbered | undefined)?.number;
 
-export interface Entry {
+export interface Entry extends Pick<Numbered, 'isParent' | 'parent'> {
+  /** `onFailed` has added it. */
+  readonly isHandler: boolean;
   readonly number: number | undefined;
   readonly key: string | undefined;
   readonly unique: string | undefined;
@@ -48,12 +54,16 @@ export class Ledger {
   readonly added: Set<number> = new Set();
   /** The attempts that really run, by fence. */
   readonly alive: Map<number, Claim> = new Map();
+  /** Failed jobs for which `onFailed` has not added one. */
+  readonly unhandled: Set<string> = new Set();
   begun = 0;
   /** The last time for which the schedule has added a job. */
   occurred: number | undefined;
   readonly #world: World;
   readonly #settings: Settings;
   readonly #claims: Map<number, Claim> = new Map();
+  /** The jobs that have finished at least once. */
+  readonly #finished: Set<string> = new Set();
   readonly #starts: Map<string, number[]> = new Map();
 
   constructor(world: World, settings: Settings) {
@@ -68,23 +78,49 @@ export class Ledger {
     else if (fact[0] === 'end') this.#end(fact);
     else if (fact[0] === 'finish') this.#change(fact[1], { state: fact[3] });
     else if (fact[0] === 'retry') this.#change(fact[1], { state: 'open' });
-    else if (fact[0] === 'remove') for (const id of fact[1]) this.#change(id, { isRemoved: true });
+    else if (fact[0] === 'remove') for (const id of fact[1]) this.#remove(id);
+  }
+
+  #remove(id: string): void {
+    const { parent, number = 0 } = this.jobs.get(id) ?? {};
+    this.#change(id, { isRemoved: true });
+    // A parent that has finished adds it again if it is retried. One that goes on must find it.
+    if (parent !== undefined && this.#finished.has(parent)) this.added.delete(number);
   }
 
   #change(id: string, change: Partial<Entry>): void {
     this.#world.tell(`log: ${id} ${JSON.stringify(change)}`);
     Object.assign(this.jobs.get(id) ?? {}, change);
+    if (change.state === 'cancelled') this.#finished.add(id);
   }
 
-  #add([, id, , key, , addedAt, , args, , unique]: Of<'add'>): void {
+  #add([, id, , key, , addedAt, , args, options, unique]: Of<'add'>): void {
     const [world, number] = [this.#world, numberOf(args)];
     world.tell(`log: ${id} is added (number ${number}, key ${key}, unique ${unique})`);
-    if (number === undefined) this.#occur(addedAt);
+    const isHandler = options?.onFailed === '';
+    const {
+      isParent = false,
+      parent,
+      id: failed = '',
+    } = (unpack(args as Uint8Array) ?? {}) as Numbered & Partial<FailedJob>;
+    if (isHandler) world.check(this.unhandled.delete(failed), `${id} handles a failure that there was not.`);
+    else if (number === undefined) this.#occur(addedAt);
     else {
       world.check(!this.added.has(number), `The add ${number} has made two jobs.`);
       this.added.add(number);
     }
-    this.jobs.set(id, { number, key, unique, state: 'open', isRemoved: false, fence: 0, startedAt: -1 });
+    this.jobs.set(id, {
+      number,
+      key,
+      unique,
+      isHandler,
+      isParent,
+      ...(parent && { parent }),
+      state: 'open',
+      isRemoved: false,
+      fence: 0,
+      startedAt: -1,
+    });
   }
 
   #occur(at: number): void {
@@ -124,6 +160,8 @@ export class Ledger {
     if (claim === undefined) return world.check(false, `${id} ends, but has not started.`);
     claim.isOver = true;
     if (typeof next === 'string') claim.entry.state = next;
+    if (typeof next === 'string') this.#finished.add(id);
+    if (next === 'failed' && this.#settings.onFailed !== undefined && !claim.entry.isHandler) this.unhandled.add(id);
     world.check(!this.alive.has(fence), `The queue has given up ${fence} of ${id}, which still runs.`);
     // Of a runner that it has given up, the queue knows nothing.
     if (error?.code === 'down') return;
@@ -139,13 +177,18 @@ export class Ledger {
     if (claim?.id !== id || claim.runner !== runner || claim.isOver || claim.hasBegun)
       return world.check(false, `${fence} of ${id} begins, but the log does not have it at ${runner}.`);
     const { number, key, unique } = claim.entry;
-    world.check(numberOf(args) === number, `${id} begins with the arguments of another add.`);
+    world.check(claim.entry.isHandler || numberOf(args) === number, `${id} begins with the arguments of another add.`);
     const limit = (max: number, of: string, counts: (other: Claim) => boolean): void =>
       world.check([...this.alive.values()].filter(counts).length < max, `More than ${max} of ${of} run at once.`);
     limit(1, id, (other) => other.id === id);
-    limit(concurrency, 'the queue', () => true);
-    limit(perNode, runner, (other) => other.runner === runner);
-    if (key !== undefined) limit(perKey.concurrency, key, ({ entry }) => entry.key === key);
+    // Parents lend their slots only to children.
+    const takesSlot = ({ entry }: Claim): boolean => entry.isParent !== true || claim.entry.parent === undefined;
+    const isBorrowing = ({ entry }: Claim): boolean => entry.parent !== undefined && claim.entry.parent === undefined;
+    const slots = (max: number, of: string, counts: (other: Claim) => boolean): void =>
+      limit(max, of, (other) => takesSlot(other) && !isBorrowing(other) && counts(other));
+    slots(concurrency, 'the queue', () => true);
+    slots(perNode, runner, (other) => other.runner === runner);
+    if (key !== undefined) slots(perKey.concurrency, key, ({ entry }) => entry.key === key);
     if (unique !== undefined) limit(1, unique, ({ entry }) => entry.unique === unique);
     claim.hasBegun = true;
     this.alive.set(fence, claim);

@@ -1,8 +1,10 @@
 // One incarnation of a real runner, and the jobs on its node.
+import { seededEntropy } from '@muster/rexi/testing';
+import { Queues } from '../../src/client/queues.ts';
 import { inlineBytes, workHandler, type Outcome, type Start, type WorkAnswer } from '../../src/protocol.ts';
 import { Runner, type AttemptEvents, type RunnerPort, type RunningAttempt } from '../../src/runner/runner.ts';
 import { packValue } from '../../src/values.ts';
-import type { Numbered } from './ledger.ts';
+import { unpack, type Numbered } from './ledger.ts';
 import type { Activations } from './activations.ts';
 import { Machine, type World } from './world.ts';
 
@@ -116,7 +118,10 @@ export class SimulatedNode {
     this.#running.add(end);
     ledger.begin(start, args, machine.name);
     const ms = world.int(world.isCalm ? 100 : world.pick([5, 100, 1_000, 10_000, 25_000]));
-    this.#later(ms, () => end(this.#outcomeOf(start)));
+    const { isParent = false, number = 0 } = (unpack(args) ?? {}) as Partial<Numbered>;
+    const work = (): void => this.#later(ms, () => end(this.#outcomeOf(start)));
+    if (isParent) this.#split(start, number, () => this.#running.has(end)).then(work, () => end(crashed));
+    else work();
     if (world.chance(0.2)) machine.after(ms / 2, () => events.progress(packValue(ms, 'progress')));
     return {
       kill: () => {
@@ -131,10 +136,29 @@ export class SimulatedNode {
     };
   }
 
+  /** Adds two children through the real handle, and waits for them. */
+  async #split(start: Start, number: number, isAlive: () => boolean): Promise<void> {
+    const { machine } = this;
+    const queue = new Queues({
+      clock: machine,
+      entropy: seededEntropy(`attempt ${start.fence}`),
+      actor: () => ({
+        call: (handler, message, { timeout }) =>
+          isAlive() ? this.#activations.call(machine, handler, message, timeout) : new Promise(() => undefined),
+      }),
+      unpack,
+      queued: { ...start, queue: 'uploads' },
+    }).get('uploads');
+    const page = async (at: number): Promise<unknown> =>
+      (await queue.add('a', { number: -2 * number - at, parent: start.id }, { key: start.key })).result();
+    await Promise.allSettled([0, 1].map(page));
+  }
+
   #outcomeOf({ fence }: Start): Outcome {
     const world = this.#world;
     if (world.chance(0.1)) return { is: 'failed', error: { name: 'Error', message: 'no' }, isFinal: world.chance(0.2) };
     if (world.chance(0.1)) return world.pick([crashed, { is: 'later', ms: world.int(2_000) }]);
+    if (world.extra(0.03)) return { is: 'later', ms: world.int(2_000), holds: world.pick(['key', 'queue']) };
     const result: Numbered = { number: fence, padding: world.chance(0.03) ? padding : undefined };
     return { is: 'completed', result: packValue(result, 'result') };
   }

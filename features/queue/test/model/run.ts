@@ -35,6 +35,7 @@ function optionsOf(world: World): QueueOptions {
     attempts: world.pick([1, 3]),
     crashes: world.pick([2, 10]),
     backoff: { first: 200 },
+    onFailed: world.extra(0.5) ? 'a' : undefined,
     maxJobs: world.pick([10, 1_000, 1_000]),
     keep: world.pick([undefined, { completed: { count: 3 }, failed: { count: 3 } }]),
     schedules: world.chance(0.6) ? { often: { job: 'a', every: 2_000, missed } } : undefined,
@@ -94,6 +95,7 @@ class Run {
     );
     for (const { state, isRemoved, number } of ledger.jobs.values())
       world.check(state !== 'open' || !isRemoved, `The job of the add ${number} was removed before it had finished.`);
+    world.check(ledger.unhandled.size === 0, `No job of onFailed follows [${[...ledger.unhandled].join(' ')}].`);
     for (const check of calls.atEnd) check();
   }
 

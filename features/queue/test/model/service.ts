@@ -65,6 +65,7 @@ export class Service {
     const second = world.pick(['drop', 'after', 'replace']);
     const ms = second === 'drop' ? world.pick([0, 2_000]) : undefined;
     return {
+      id: world.extra(0.1) ? `own ${this.#calls.numbers}` : undefined,
       key: world.pick([undefined, 'key 1', 'key 2', 'key 3']),
       priority: world.pick([undefined, undefined, 200]),
       delay: world.chance(0.15) ? world.int(3_000) : undefined,
@@ -75,7 +76,11 @@ export class Service {
   async #add(): Promise<void> {
     const [world, { added }, calls] = [this.#world, this.#ledger, this.#calls];
     const [number, options, at] = [(calls.numbers += 1), this.#options(), world.clock.now()];
-    const args: Numbered = { number, padding: world.chance(0.03) ? padding : undefined };
+    const args: Numbered = {
+      number,
+      padding: world.chance(0.03) ? padding : undefined,
+      isParent: options.unique === undefined && world.extra(0.2),
+    };
     const answer = await this.queue.add(world.pick(jobNames), args, options).catch(unless('full'));
     const { name, second = 'drop' } = typeof options.unique === 'object' ? options.unique : {};
     const isTaken = answer !== undefined && (answer.isNew || second === 'replace');

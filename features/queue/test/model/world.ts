@@ -39,6 +39,11 @@ export class World {
     return this.int(10_000) < share * 10_000;
   }
 
+  /** A chance for what no planted bug needs. It throws no dice in their runs, whose seeds so stay valid. */
+  extra(share: number): boolean {
+    return this.bug === undefined && this.chance(share);
+  }
+
   /** Often the bound itself, where a margin that is too small shows. */
   upTo(ms: number): number {
     return this.chance(0.5) ? ms : this.int(ms);
