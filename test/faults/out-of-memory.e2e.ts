@@ -9,7 +9,9 @@ const jobs = `
   import { execFileSync } from 'node:child_process';
   export function hungry() {
     const parts = [];
-    while (parts.length < 50) parts.push(Buffer.alloc(10 * 2 ** 20, 1));
+    // A pause lets the node act before the kernel also on a busy machine.
+    const pause = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+    while (parts.push(Buffer.alloc(4 * 2 ** 20, 1)) < 125) pause();
   }
   export const hungryProgram = () => void execFileSync(process.execPath, ['-e', \`(\${hungry})()\`]);
   export const killed = () => process.kill(process.pid, 'SIGKILL');
@@ -53,22 +55,22 @@ it(
 );
 
 describe.skipIf(lacksCgroups)('When the memory of a container runs out', { timeout: 120_000 }, () => {
-  it('the kernel takes a job or its program although the service is larger, and only those errors name memory', async () => {
+  it('the node ends a job with its program although the service is larger, and only those errors name memory', async () => {
     const output = await runIn512MiB(
       jobs,
       `
       const cache = Buffer.alloc(280 * 2 ** 20, 1);
       for (const name of ['killedProgram', 'killed', 'hungryProgram', 'hungry']) {
         const error = await cluster.call(name).catch((error) => error);
-        console.log(name, error.code, /likely cause .* out of memory/.test(error.message));
+        console.log(name, error.code, /container ran out of memory/.test(error.message));
       }
       console.log(await cluster.jobs.double(cache[0]));`,
     );
     expect(output.split('\n')).toEqual([
       'killedProgram job_failed false',
       'killed executor_lost false',
-      'hungryProgram job_failed true',
-      'hungry executor_lost true',
+      'hungryProgram limit true',
+      'hungry limit true',
       '2',
     ]);
   });

@@ -102,7 +102,7 @@ it.skipIf(lacksCgroups || lacksPhoto())(
 
     await until('the service listens', () => answer('none').catch(() => undefined), 60_000);
     expect(await busyDay(200), errorsOf(service)).toEqual([['1'], ['RIFF'], averages]);
-    expect(await answer('hungry')).toMatch(/likely cause .* out of memory/);
+    expect(await answer('hungry')).toMatch(/container ran out of memory/);
     // Now all carts live from the start. With 200 MB of bodies that Express holds, they would leave no room for a job.
     expect(await busyDay(25), errorsOf(service)).toEqual([['2'], ['RIFF'], averages]);
   },

@@ -22,6 +22,8 @@ export interface Work {
   readonly spins?: boolean;
   /** It waits for this child job. */
   readonly child?: Work;
+  /** It comes from a queue. */
+  readonly isRationed?: boolean;
   readonly waits?: number;
   readonly computes?: number;
   /** Bytes that its executor keeps from then on. */
@@ -204,7 +206,14 @@ export class MachineBench {
       ).then(granted, refused);
     else {
       const facts = { name, incarnation: client, lane: 'default', priority, spawnLimits: undefined, isMetered: false };
-      pool.request({ ...facts, task: () => undefined, granted, refused, waitsForProcessor });
+      pool.request({
+        ...facts,
+        isRationed: work.isRationed,
+        task: () => undefined,
+        granted,
+        refused,
+        waitsForProcessor,
+      });
     }
   }
 

@@ -146,6 +146,15 @@ describe('A pool that runs four waiting jobs for each processor', () => {
     expect(machine.warnings).toEqual([expect.stringContaining("isolation: 'shared'")]);
   });
 
+  it('runs as many as a queue gives it, and calls get their eight beside them', async () => {
+    const machine = await open();
+    machine.load(24, { name: 'queued', waits: 200, isRationed: true });
+    machine.load(24, { waits: 200 });
+    await machine.pass(8_000);
+    expect(machine.peak.processes).toBeGreaterThanOrEqual(32);
+    expect(machine.peak.processes).toBeLessThan(36);
+  });
+
   it.each([
     ['overdue jobs', { meets: 20 }],
     ['streams', { meets: 20, isStream: true }],
