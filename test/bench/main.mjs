@@ -9,6 +9,7 @@ import { asChart, asJson, asTable, progress } from './harness/report.mjs';
 const names = [
   'ordinary',
   'rows',
+  'uploads',
   'call',
   'scatter',
   'gather',
@@ -32,6 +33,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
 
   ordinary  jobs that compute, wait or carry large values, with default settings and their memory, beside tinypool
   rows      rows from nodes to a for await, beside a bare ws loop and grpc-js
+  uploads   2 GB through a job and back, beside a bare pipe; 200 uploads at once, as streams beside buffers
   call      one value there and back, beside a bare ws echo and moleculer
   scatter   one small reply of each of many parts, beside grpc-js, a bare ws floor and NATS
   gather    merges of 64 streams, hedging, many streams, small requests beside a huge one

@@ -5,7 +5,19 @@ import type { Transaction } from '@muster/workflow';
 import { Document } from '@muster/workflow';
 import type { CheckpointContext } from '@muster/workflow/jobs';
 import type { Caller } from '@muster/rexi';
-import { JobError, RowReader, rowsName, ValueCodec, kindsOf, verbsOf, withConversion } from '@muster/rexi';
+import {
+  JobError,
+  RowReader,
+  rowsName,
+  ValueCodec,
+  kindsOf,
+  verbsOf,
+  isAttachment,
+  onlyBytes,
+  withAttachments,
+  withConversion,
+  type RefHook,
+} from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals } from '@muster/worker';
 import { loadJobs } from './node/load-jobs.ts';
@@ -129,12 +141,14 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
   };
   const user = { title: 'a test', isKept: false, isOver: false };
   const codec = new ValueCodec({ refs: refHook(store) });
+  const callCodec = new ValueCodec({ refs: passingAttachments(refHook(store)) }).large();
   // As on a cluster, it is a copy, and throws for what cannot travel.
   const stored: Sent = (value, isLarge = false) => {
-    const used = isLarge ? codec.large() : codec;
+    const used = isLarge ? callCodec : codec;
     return used.unpack(used.pack(value)) as typeof value;
   };
-  const sent: Sent = (value, isLarge) => withConversion(true, () => stored(value, isLarge));
+  const sent: Sent = (value, isLarge) =>
+    withConversion(true, () => withAttachments(onlyBytes, () => stored(value, isLarge)));
   const child = (): JobContext => contextOf({ signal, node: given.node ?? defaults.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
   let { tmpDir } = given;
@@ -176,6 +190,21 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
       seen.timers.push(timer);
       return { cancel: () => void (seen.timers.includes(timer) && seen.timers.splice(seen.timers.indexOf(timer), 1)) };
     },
+  };
+}
+
+/** Blobs and streams reach a child in this process as they are. */
+function passingAttachments(refs: RefHook): RefHook {
+  const passed: Map<string, object> = new Map();
+  return {
+    ...refs,
+    encode(value) {
+      if (!isAttachment(value)) return refs.encode(value);
+      const key = `#${passed.size}`;
+      passed.set(key, value);
+      return key;
+    },
+    decode: (key) => passed.get(key) ?? refs.decode(key),
   };
 }
 

@@ -170,7 +170,15 @@ export type { FailedMessage, FailedMessageCommand } from './message/failed-messa
 export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';
-export { Attachments, binaryHead, maxStreams, onlyBytes, withAttachments, withInflows } from './value/attachments.ts';
+export {
+  Attachments,
+  binaryHead,
+  isAttachment,
+  maxStreams,
+  onlyBytes,
+  withAttachments,
+  withInflows,
+} from './value/attachments.ts';
 export type { Takes } from './value/attachments.ts';
 export { readableBy, withoutAttachments } from './value/older-peers.ts';
 export { Inflow } from './flow/inflow.ts';

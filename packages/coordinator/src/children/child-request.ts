@@ -1,22 +1,17 @@
 // Runs one request that a job has made through `ctx.cluster`, and turns its value, rows or error into answers.
 import { ClusterError } from '@muster/base';
 import type { ChildAnswer, ChildBegin, ChildNotice, RowReader, ValueCodec } from '@muster/rexi';
-import { childVerbs } from '@muster/rexi';
+import { Attachments, childVerbs, Inflow, onlyBytes, Outflow, withAttachments, withConversion } from '@muster/rexi';
 import { forwardHolds, isObjectRef } from '@muster/store';
 import type { NoticeSource, RequestOptions } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { ChildArgs } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
+import type { ChildReply, JobStreams } from '../session/job-streams.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ChildNotices } from './child-notices.ts';
 import { ChildRows } from './child-rows.ts';
 import type { Descendants } from './descendants.ts';
-
-/** The answer to a job: its head, and a packed value or rows. */
-export interface ChildReply {
-  readonly head: ChildAnswer;
-  readonly body?: Uint8Array;
-}
 
 /** Runs the request with the coordinator's own methods. */
 export type StartRequest = (begin: ChildBegin, args: ChildArgs, options: RequestOptions) => unknown;
@@ -41,6 +36,8 @@ export class ChildRequest {
    */
   wait: number | undefined;
   readonly #codec: ValueCodec;
+  /** Returns its byte streams, which are made on first use. Undefined: the job knows no attachments. */
+  readonly #streams: (() => JobStreams) | undefined;
   readonly #cancelling: AbortController = new AbortController();
   #stream: Rows | undefined;
   #rows: ChildRows | undefined;
@@ -50,7 +47,8 @@ export class ChildRequest {
   #failure: ClusterError | undefined;
   over = false;
 
-  constructor({ job, actor }: ChildBegin, codec: ValueCodec) {
+  constructor({ job, actor }: ChildBegin, codec: ValueCodec, streams?: () => JobStreams) {
+    this.#streams = streams;
     this.target = { job, actor };
     this.#codec = codec;
   }
@@ -65,6 +63,9 @@ export class ChildRequest {
   ): Promise<ChildReply> {
     try {
       if (begin.carries !== undefined) forwardHolds(packed, begin.carries);
+      // The job writes to them before this request has begun.
+      const given = Array.from({ length: begin.streams ?? 0 }, () => new Inflow(false));
+      if (given.length > 0) this.#streams?.().inflows.push(...given);
       if (ready !== undefined) {
         await ready;
         this.#cancelling.signal.throwIfAborted();
@@ -78,19 +79,31 @@ export class ChildRequest {
         },
         begin.carrier,
       );
+      args.streams = given.map(({ stream }) => stream);
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {
         this.#stream = made as Rows;
-        this.#rows = new ChildRows(this.#stream.batches(), this.#codec);
+        this.#rows = new ChildRows(this.#stream.batches(), this.#codec, this.#streams && onlyBytes);
         return await this.#next(this.#stream, this.#rows);
       }
-      const body = this.#codec.pack(await made, 'result');
+      const value = await made;
+      const attachments = this.#streams && new Attachments('streams');
+      let body = withConversion(true, () => withAttachments(attachments, () => this.#codec.pack(value, 'result')));
+      if (attachments?.streams.length) this.#passOn(attachments.streams);
+      if (attachments?.isUnread === true) body = await attachments.fill(body, this.#codec.limits.bytes);
       this.#end();
       return this.#reply({ is: 'value', plan: this.#plan }, body);
     } catch (error) {
       this.#letExpire(begin.options['parts']);
       return this.#failed(error);
     }
+  }
+
+  #passOn(returned: Attachments['streams']): void {
+    const outflows = returned.map((stream) => new Outflow(stream));
+    const streams = this.over ? undefined : this.#streams?.();
+    if (streams !== undefined) streams.outflows = outflows;
+    else for (const outflow of outflows) outflow.release();
   }
 
   async more(): Promise<ChildReply> {

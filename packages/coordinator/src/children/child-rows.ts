@@ -1,4 +1,5 @@
-import type { Snapshot, ValueCodec } from '@muster/rexi';
+import type { Attachments, Snapshot, ValueCodec } from '@muster/rexi';
+import { withAttachments, withConversion } from '@muster/rexi';
 
 /** Maximum bytes of rows in one answer, except for a single larger row. */
 const maxBytes = 262_144;
@@ -12,12 +13,14 @@ export interface PackedRows {
 export class ChildRows {
   readonly #batches: AsyncIterator<readonly unknown[], unknown>;
   readonly #codec: ValueCodec;
+  readonly #attachments: Attachments | undefined;
   #rows: readonly unknown[] = [];
   #at = 0;
   /** The next row, if it did not fit into the last answer. Its snapshot owns its objects. */
   #held: Snapshot | undefined;
 
-  constructor(batches: AsyncIterator<readonly unknown[], unknown>, codec: ValueCodec) {
+  constructor(batches: AsyncIterator<readonly unknown[], unknown>, codec: ValueCodec, attachments?: Attachments) {
+    this.#attachments = attachments;
     this.#batches = batches;
     this.#codec = codec;
   }
@@ -30,7 +33,7 @@ export class ChildRows {
       this.#rows = next.value;
       this.#at = 0;
     }
-    const nextRows = this.#nextRows();
+    const nextRows = withConversion(true, () => withAttachments(this.#attachments, () => this.#nextRows()));
     return { count: nextRows.length, batch: this.#codec.packRows(nextRows) };
   }
 

@@ -4,16 +4,17 @@
 import type { Clock } from '@muster/base';
 import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, Constants, RefHook } from '@muster/rexi';
-import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
+import { childVerbs, CloseCode, errorHook, gatheredCodec, maxStreams, ValueCodec } from '@muster/rexi';
 import { passingSole } from '@muster/store';
 import type { ActorName, ActorSender } from '../contract/actor-name.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { MapFollower } from '../hub/map-follower.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
 import { staysInOrder } from '../session/casts.ts';
+import type { ChildReply } from '../session/job-streams.ts';
+import { JobStreams } from '../session/job-streams.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ReleasePin } from '../session/release-pin.ts';
-import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles, waitsFor } from './cycles.ts';
 import { Descendants, whenDead } from './descendants.ts';
@@ -116,7 +117,7 @@ export class Children {
       this.#lastMessages.set(parent, (own = new Map()));
       void parent.node.session.casts.whenOver(parent.counter).then(() => this.#lastMessages.delete(parent));
     }
-    const last = { ...begin, job: atClose.job, options: {} };
+    const last = { ...begin, job: atClose.job, options: {}, streams: undefined };
     own.delete(atClose.id);
     own.set(atClose.id, async () =>
       new ChildRequest(last, this.#single).begin(last, this.#single.pack(atClose.args), this.#run.bind(this, parent)),
@@ -127,6 +128,12 @@ export class Children {
   async #answer(parent: Parent, ask: ChildAsk, body: Uint8Array): Promise<ChildReply> {
     if (ask.do === 'begin') return this.#begin(parent, ask, body);
     if (ask.do === 'piece') return { head: { is: 'piece' } };
+    if (ask.do === 'open' || ask.do === 'read' || ask.do === 'write' || ask.do === 'release') {
+      const { node, counter } = parent;
+      const streams =
+        ask.request === 0 ? node.session.casts.get(counter)?.streams?.() : parent.streams.get(ask.request);
+      return (streams ?? new JobStreams(this.#single)).answer(ask, body);
+    }
     const piece =
       ask.do === 'fetch' && parent.transfers.next(ask.answer, Math.ceil(this.#options.constants.message / 4));
     if (piece) return { head: { is: 'piece' }, body: piece };
@@ -137,6 +144,8 @@ export class Children {
     else request?.cancel('The job cancelled the request.');
     parent.requests.delete(ask.request);
     parent.transfers.drop(ask.request);
+    parent.streams.get(ask.request)?.end(new ClusterError('cancelled', 'The job cancelled the request.'));
+    parent.streams.delete(ask.request);
     if (ask.do !== 'leave' || ask.awaitsEnd !== true || request === undefined) return { head: { is: 'left' } };
     const jobs = request.casts.flatMap(({ counters, ...cast }) => counters.map((counter) => ({ ...cast, counter })));
     await Promise.all(jobs.map((job) => whenDead(job, this.#options, false)));
@@ -145,7 +154,13 @@ export class Children {
 
   #begin(parent: Parent, begin: ChildBegin, args: Uint8Array): Promise<ChildReply> {
     this.#parents.hold(parent, begin.holds);
-    const request = new ChildRequest(begin, begin.sole === true ? this.#marking : this.#gathered);
+    const streams = (): JobStreams => {
+      const own = parent.streams.get(begin.request) ?? new JobStreams(this.#single);
+      parent.streams.set(begin.request, own);
+      return own;
+    };
+    const codec = begin.sole === true ? this.#marking : this.#gathered;
+    const request = new ChildRequest(begin, codec, begin.streams === undefined ? undefined : streams);
     parent.requests.set(begin.request, request);
     const { node, counter } = parent;
     if (begin.keepsFiles === true)
@@ -246,7 +261,8 @@ function checked(head: unknown): ChildAsk {
   throw new ProtocolError(CloseCode.badMessage, 'The peer sent an invalid request of a job.');
 }
 
-function isBegin({ verb, holds, carries }: ChildBegin): boolean {
+function isBegin({ verb, holds, carries, streams = 0 }: ChildBegin): boolean {
+  if (!Number.isInteger(streams) || streams < 0 || streams > maxStreams) return false;
   if (!Object.hasOwn(childVerbs, verb)) return false;
   if (carries !== undefined && !(Array.isArray(carries) && carries.every(isText))) return false;
   if (holds === undefined) return true;

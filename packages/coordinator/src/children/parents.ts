@@ -1,7 +1,9 @@
 // Tracks the running jobs that have made requests (parents), and the actors that they hold. A parent's end cancels its
 // requests.
 import type { Clock, Timer } from '@muster/base';
+import { ClusterError } from '@muster/base';
 import type { ChildBegin } from '@muster/rexi';
+import type { JobStreams } from '../session/job-streams.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { ReleasePin } from '../session/release-pin.ts';
 import type { Casts, ChildRequest } from './child-request.ts';
@@ -13,6 +15,8 @@ export class Parent {
   readonly counter: number;
   /** Its open requests, by the ids that it chose. */
   readonly requests: Map<number, ChildRequest> = new Map();
+  /** The byte streams of its requests, which may outlast their answers. They stay until it leaves the request. */
+  readonly streams: Map<number, JobStreams> = new Map();
   /** For each request with `keepsFiles`: the jobs whose files are dropped when this parent ends. */
   readonly keepers: (readonly Casts[])[] = [];
   readonly transfers: ChunkedTransfers = new ChunkedTransfers();
@@ -128,6 +132,7 @@ export class Parents {
     if (holds !== undefined && this.holderOf(node, holds) === parent) byActor.delete(nameOf(holds));
     if (holds !== undefined && this.latestHolderOf(holds) === parent) this.#latest.delete(nameOf(holds));
     for (const request of requests.values()) request.cancel('The job that made this request has ended.');
+    for (const streams of parent.streams.values()) streams.end(new ClusterError('cancelled', 'Its job has ended.'));
     for (const cast of parent.keepers.flat()) cast.node.session.dropFiles(cast.session, cast.counters);
   }
 

@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '@muster/base';
 import { messageOf, warn } from '@muster/base';
-import type { ChildReply, ChildRequest } from './child-request.ts';
+import type { ChildReply } from '../session/job-streams.ts';
+import type { ChildRequest } from './child-request.ts';
 
 /** How long such a message may run, in ms. A long poll that lost a race must not stay for ever. */
 const maxWaitMs = 600_000;

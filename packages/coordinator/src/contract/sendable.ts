@@ -1,4 +1,5 @@
 // Types that describe how a value looks after it was sent to or from a job, so that unsendable values do not compile.
+import type { Readable } from 'node:stream';
 import type { Borrowed, ObjectRef, Owned } from '@muster/store';
 
 /** Bytes that can travel. A `DataView` and a `SharedArrayBuffer` cannot. */
@@ -17,7 +18,19 @@ type Bytes =
   | BigUint64Array;
 
 /** Values that travel as they are. */
-type Atom = string | number | bigint | boolean | null | undefined | Date | Error | Bytes;
+type Atom =
+  | string
+  | number
+  | bigint
+  | boolean
+  | null
+  | undefined
+  | Date
+  | Error
+  | Bytes
+  | Blob
+  | Readable
+  | ReadableStream<unknown>;
 
 /** Travels as its key. Ownership and borrows move to the other end with it. */
 type Ref = ObjectRef<unknown> | Owned<unknown> | Borrowed<unknown>;

@@ -3,7 +3,16 @@
 import { CallerContext, ClusterError, systemClock, warn } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import { certificateEnds, constants, Keyring, largeLimits, newIdentity, startDefaults, ValueCodec } from '@muster/rexi';
+import {
+  certificateEnds,
+  constants,
+  Keyring,
+  largeLimits,
+  newIdentity,
+  startDefaults,
+  SendOrder,
+  ValueCodec,
+} from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
 import { holdTokenHook, isHoldToken, lookingHook, refHook, routed, FinalizedRefs, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
@@ -64,6 +73,7 @@ export class Coordinator {
   readonly options: ConnectOptions;
   readonly constants: Constants;
   readonly codec: ValueCodec;
+  readonly sendOrder: SendOrder = new SendOrder();
   /** Decodes rows a second time. It does not take over objects from them. */
   readonly readingCodec: ValueCodec;
   readonly unread: UnreadRows;

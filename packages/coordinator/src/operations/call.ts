@@ -15,6 +15,7 @@ import { maySpill, specOf } from '../request/request-spec.ts';
 import type { CallProgress } from '../request/request.ts';
 import { Request } from '../request/request.ts';
 import type { CastHandler, FreeCast } from '../session/casts.ts';
+import type { JobStreams } from '../session/job-streams.ts';
 import { leadsToNested, maxArgs, staysInOrder } from '../session/casts.ts';
 
 // A call from top to bottom:
@@ -209,6 +210,10 @@ class Call implements OpenRequest, CastHandler {
 
   // Every other event, of the session or of the incarnation, hands over.
 
+  streams(): JobStreams {
+    return this.#handOver().streams();
+  }
+
   init(): void {
     this.#handOver().inherited?.init?.();
   }
@@ -256,14 +261,22 @@ class Call implements OpenRequest, CastHandler {
 
 /** Whether the request needs nothing but one cast, as long as all goes well. */
 function isPlain(spec: RequestSpec<unknown>): boolean {
-  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, pin, messageTimeout } = spec;
+  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, streams, pin, messageTimeout } = spec;
   const hasExtras =
-    (hedge ?? retry ?? trace ?? parent ?? explain ?? after ?? isOrder ?? escorts ?? pin) !== undefined ||
+    (hedge ?? retry ?? trace ?? parent ?? explain ?? after ?? isOrder ?? escorts ?? streams ?? pin) !== undefined ||
     messageTimeout !== Infinity;
   return !hasExtras && !staysInOrder(spec);
 }
 
-async function valueOf(request: Request<unknown>): Promise<unknown> {
+/** A value with streams comes while the request goes on. A later failure reaches the caller through them. */
+function valueOf(request: Request<unknown>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    if (request.spec.hedge === undefined) request.answerEarly = resolve;
+    lastValueOf(request).then(resolve, reject);
+  });
+}
+
+async function lastValueOf(request: Request<unknown>): Promise<unknown> {
   const values = await request.pull();
   request.end();
   return values?.[0];

@@ -1,6 +1,15 @@
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import type { BatchReply, MapPort, Settled } from '@muster/rexi';
-import { batchPart, keyOfItem, MapStream, noticesOf, withConversion } from '@muster/rexi';
+import {
+  batchPart,
+  keyOfItem,
+  hasAttachments,
+  MapStream,
+  noticesOf,
+  onlyBytes,
+  withAttachments,
+  withConversion,
+} from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ByKey, CallOptions, MapOptions, QuorumOptions, RetryPolicy } from '../contract/options.ts';
@@ -72,7 +81,12 @@ export function mapItems(
       return outcomesOf(coordinator, { job, trace: options.trace }, reply, all.length);
     },
     mayRepeat: (error) => isRefusal(error) || isRepeatable({ job }, {}, members.jobs),
-    pack: (item) => repeatable(() => withConversion(true, () => coordinator.codec.large().pack(item, 'args'))),
+    pack(item) {
+      const pack = (): Buffer => withAttachments(onlyBytes, () => coordinator.codec.large().pack(item, 'args'));
+      const packed = repeatable(() => withConversion(true, pack));
+      // Inside a batch, it could not be rewritten for a node of 0.6.
+      return packed && hasAttachments(packed) ? undefined : packed;
+    },
     unpack: (item) => coordinator.codec.large().unpack(item),
     closed: coordinator.closed,
     hold: () => coordinator.hold(),

@@ -2,7 +2,7 @@
 // that may run it, best first.
 import { badOptions, type ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { placeOf, rendezvous, storedPart, withConversion } from '@muster/rexi';
+import { placeOf, rendezvous, storedPart, onlyBytes, withAttachments, withConversion } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
 import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
 import type { Range } from '../cover/filling.ts';
@@ -157,7 +157,11 @@ export class Placement {
     const values: Uint8Array[] = [];
     try {
       for (const [i, part] of parts.entries())
-        values.push(handOver(() => withConversion(true, () => this.#codec.pack({ part }, `parts[${i}]`))));
+        values.push(
+          handOver(() =>
+            withConversion(true, () => withAttachments(onlyBytes, () => this.#codec.pack({ part }, `parts[${i}]`))),
+          ),
+        );
       return values;
     } catch (error) {
       for (const value of values) takeBack(value);

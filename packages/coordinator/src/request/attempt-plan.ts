@@ -151,7 +151,8 @@ export class AttemptPlan {
     return this.#stream ? [...losers, { do: 'start', ordinal }] : losers;
   }
 
-  failed(ordinal: number, error: ClusterError): PlanEffect[] {
+  /** `isFinal`: no attempt may follow, whatever the error. */
+  failed(ordinal: number, error: ClusterError, isFinal = false): PlanEffect[] {
     if (!this.#forget(ordinal) || this.#over) return [];
     this.#cause ??= error;
     // Prefer this error: one reloading node is enough to expect that the job will exist.
@@ -160,7 +161,7 @@ export class AttemptPlan {
     const mayHaveBegun = this.#stream ? this.#chosen === ordinal : !isRefusal(error);
     if (mayHaveBegun && !this.#repeatable) this.#spentBy = error;
     if (this.#chosen === ordinal) this.#chosen = undefined;
-    if (this.#isFinal(error)) return this.#fail(error, true);
+    if (isFinal || this.#isFinal(error)) return this.#fail(error, true);
     if (this.#handed && !this.#resumable)
       return this.#fail(this.#untried.length > 0 ? cannotBeginAgain(error) : error, true);
     if (this.#handed) this.#askAgain(ordinal);

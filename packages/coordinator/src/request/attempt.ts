@@ -10,6 +10,7 @@ import type { Window, WindowBudget } from '../limits/window-budget.ts';
 import { WindowDemand } from '../limits/window-demand.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { CastHandler, FreeCast } from '../session/casts.ts';
+import { JobStreams } from '../session/job-streams.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { ReleasePin } from '../session/release-pin.ts';
 import { acking } from './acking.ts';
@@ -77,6 +78,7 @@ export interface AttemptOptions<P extends TriedPart> {
   readonly context?: CallerContext | undefined;
   readonly leadsToNested?: boolean | undefined;
   readonly pin?: ReleasePin | undefined;
+  readonly streams?: (() => JobStreams) | undefined;
   readonly areAllUp: () => boolean;
   readonly events: AttemptEvents<P>;
   readonly onReturn?: ((packed: Uint8Array) => void) | undefined;
@@ -149,6 +151,10 @@ export class Attempt<P extends TriedPart> implements CastHandler {
 
   get leadsToNested(): boolean | undefined {
     return this.#options.leadsToNested;
+  }
+
+  streams(): JobStreams {
+    return this.#options.streams?.() ?? new JobStreams(this.#options.codec);
   }
 
   get free(): FreeCast {

@@ -38,6 +38,7 @@ import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
 import { isRepeatable } from './repeats.ts';
 import type { GatherStats, RequestSpec } from './request-spec.ts';
+import type { RequestStreams } from './request-streams.ts';
 import type { RequestSpans } from './spans.ts';
 
 /** The callbacks by which the parts of a request hear of their attempts. */
@@ -64,6 +65,9 @@ export interface AttemptsOwner {
   readonly spec: AttemptsSpec;
   readonly stats: GatherStats;
   readonly spans?: RequestSpans | undefined;
+  /** Whether bytes of its streams have flowed, so that no attempt may follow. */
+  readonly hasStreamed: boolean;
+  streams(): RequestStreams;
   /** Ends the request with a new error. */
   fail(code: ErrorCode, message: string, context?: ErrorContext): void;
   /** Ends the request with this error. */
@@ -488,6 +492,7 @@ export class Attempts {
       context,
       pin,
       leadsToNested: leadsToNested(request.spec),
+      streams: () => request.streams(),
       areAllUp: () => incarnation.nodes.every(({ state }) => state === 'up' || state === 'resting'),
       clock,
       ref: (counter) => incarnation.ref(counter),
@@ -546,12 +551,14 @@ export class Attempts {
 
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
+    const { hasStreamed } = this.options.request;
     if (error.code === 'maintenance' && error.detail === 'recalled')
       return this.postpone(part, attempt, this.#incarnation.rebalancer.take(part.spec));
     if (
-      this.options.events.mayWait(attempt, error) ||
-      this.#waitsForMove(part, error) ||
-      this.#waitsForConnection(error)
+      !hasStreamed &&
+      (this.options.events.mayWait(attempt, error) ||
+        this.#waitsForMove(part, error) ||
+        this.#waitsForConnection(error))
     )
       return this.postpone(part, attempt);
     part.failed = attempt;
@@ -565,7 +572,7 @@ export class Attempts {
     this.options.events.lost(part, attempt);
     // The next attempt gets its own time.
     if (this.#spec.hedge !== undefined) part.hedge?.cancel();
-    this.perform(part, part.plan.failed(attempt.ordinal, error));
+    this.perform(part, part.plan.failed(attempt.ordinal, error, hasStreamed));
   }
 
   #cancel(part: Part, ordinal: number): void {

@@ -1,9 +1,9 @@
 // Turns a caller's options into the `RequestSpec` from which a request runs.
 import type { Carrier, Trace } from '@muster/base';
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
-import { isOwnName, maxCounter, withConversion } from '@muster/rexi';
-import type { Selection } from '@muster/rexi';
-import { TransferPin, pinOf, forOneJob, handOver, takeBack } from '@muster/store';
+import { Attachments, isOwnName, maxCounter, withAttachments, withConversion } from '@muster/rexi';
+import type { ByteStream, Selection } from '@muster/rexi';
+import { TransferPin, pinOf, forOneJob, handOver, repack, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -46,6 +46,8 @@ export interface RequestSpec<T> {
   readonly args: Uint8Array;
   /** One for the arguments and for each part that have owned or borrowed objects. Absent: none has. */
   readonly escorts?: readonly TransferPin[] | undefined;
+  /** The byte streams in the arguments, by their numbers. Absent: they have none. */
+  readonly streams?: readonly ByteStream[] | undefined;
   /** A packed value of more bytes than this stays at its node. Absent: every value travels. */
   readonly inlineUpTo?: number | undefined;
   /** Aborting it ends the request. */
@@ -67,7 +69,7 @@ export interface RequestSpec<T> {
   readonly merge?: RowOrder<T> | undefined;
   /** Ends after so many rows. */
   readonly limit: number;
-  /** The request starts after this promise, which never rejects. */
+  /** The request starts after this promise, and fails if that rejects. */
   readonly after?: Promise<unknown> | undefined;
   /**
    * The request controls an actor (ends it, or waits for its end) and does no work. So it may go to a draining node, needs no slot among
@@ -155,6 +157,7 @@ export class ChildArgs {
   /** The async context of the request for which its parent runs. */
   context: CallerContext | undefined;
   pin: ReleasePin | undefined;
+  streams: readonly ByteStream[] = [];
   isNested = false;
 
   constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast'], carrier?: Carrier) {
@@ -173,6 +176,7 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
       | 'job'
       | 'args'
       | 'escorts'
+      | 'streams'
       | 'isChild'
       | 'isNested'
       | 'ofQueue'
@@ -216,9 +220,14 @@ export function specOf<T>(
     const isChild = args instanceof ChildArgs;
     // A job passes on what is left of its own time. Orders, such as monitors and links, last as long as their actors.
     const defaultTimeout = isChild || overrides.isOrder === true ? undefined : coordinator.options.timeout;
-    packed = isChild
-      ? args.packed
-      : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
+    const codec = coordinator.codec.large();
+    packed = isChild ? args.packed : codec.packPlain(args);
+    const attachments = packed === undefined ? new Attachments('streams') : undefined;
+    packed ??= handOver(() =>
+      withConversion(true, () => withAttachments(attachments, () => codec.packSnapshot(codec.snapshot(args, 'args')))),
+    );
+    const streams = isChild ? args.streams : attachments?.streams;
+    if (streams?.length && (!overrides.single || overrides.hedge !== undefined)) throw streamForMany(job);
     const escorts = escortsOf(job, packed, overrides.parts);
     const { jobs, up } = incarnation.members;
     const isNamed = 'node' in options && options.node !== undefined;
@@ -228,10 +237,11 @@ export function specOf<T>(
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
     const pin = (isChild ? args.pin : options.pin) ?? (options.release ? new ReleasePin(options.release) : undefined);
-    return {
+    const spec = {
       job,
       args: packed,
       escorts,
+      streams: streams?.length ? streams : undefined,
       isChild,
       isNested: isChild && args.isNested,
       ofQueue: isChild && args.ofQueue,
@@ -278,11 +288,27 @@ export function specOf<T>(
       hedge: overrides.hedge,
       times: overrides.times,
     };
+    const reading = attachments?.isUnread === true ? readBlobs(spec, attachments) : undefined;
+    const turn = staysInOrder(spec) && !isChild && !isOwn ? coordinator.sendOrder.after(reading) : reading;
+    if (turn !== undefined) spec.after = Promise.all([turn, overrides.after]);
+    // The request may end before it waits for this.
+    if (turn !== undefined) spec.after?.catch(() => undefined);
+    return spec;
   } catch (error) {
     for (const { value } of overrides.parts) takeBack(value);
     if (packed !== undefined) takeBack(packed);
     throw error;
   }
+}
+
+async function readBlobs(spec: { args: Uint8Array }, attachments: Attachments): Promise<void> {
+  const filled = await attachments.fill(spec.args);
+  spec.args = repack(spec.args, () => filled);
+}
+
+function streamForMany(job: string): ClusterError {
+  const text = 'args has a stream, which only one job can read, but this request may run several. Pass a Blob instead.';
+  return new ClusterError('not_serializable', text, { job, detail: 'args' });
 }
 
 /** Whether only this request has its packed arguments, and its node may spill them too. Escorts are found by the bytes' identity. */

@@ -24,6 +24,7 @@ import type { PartsOwner } from './parts.ts';
 import { Parts } from './parts.ts';
 import type { GatherStats, RequestOverrides, RequestSpec } from './request-spec.ts';
 import { specOf } from './request-spec.ts';
+import { RequestStreams } from './request-streams.ts';
 import { fingerprintOf } from './row-order.ts';
 import { RequestSpans } from './spans.ts';
 
@@ -71,6 +72,9 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   readonly inherited: CastHandler | undefined;
   /** Whether all parts have answered, and none had a row to deliver. */
   isEmpty = false;
+  /** See `StreamsOwner`. */
+  answerEarly: ((value: unknown) => void) | undefined;
+  #streams: RequestStreams | undefined;
   #state: RequestState = waiting;
   #incarnation: Incarnation;
   /** The object that the incarnation has admitted: this request, or the call that it took over. */
@@ -110,6 +114,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     this.#parts = new Parts(incarnation, this, this.#began + spec.timeout, this.#record);
 
     spec.escorts?.forEach((escort) => escort.open());
+    if (spec.streams !== undefined) this.streams();
 
     const progress = takeover?.progress;
     if (progress?.is === 'sent') {
@@ -123,6 +128,14 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     const cancel = (): void => this.fail('cancelled', 'The caller cancelled.', { cause: signal.reason });
     if (signal.aborted) cancel();
     else this.#unlisten = onAbort(signal, cancel);
+  }
+
+  streams(): RequestStreams {
+    return (this.#streams ??= new RequestStreams(this, this.#incarnation.codec, this.spec.streams));
+  }
+
+  get hasStreamed(): boolean {
+    return this.#streams?.wereUsed === true;
   }
 
   /** Continues synchronously if there is nothing to wait for, since a promise is a large cost for a small call. */
@@ -326,6 +339,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       escort.close();
     });
     this.#parts.end(failure);
+    this.#streams?.end(error);
     this.spans?.end(isReplaced ? undefined : error);
     if (this.#ownsArgs && !isReplaced) spill.release(this.spec);
     const record = this.#record;

@@ -2,6 +2,7 @@
 // fits into it. `Casts` tracks the handlers of the running ones.
 import { SerialMap, type CallerContext, type ClusterError } from '@muster/base';
 import type { Cast, CastTrace, Exit, Rows } from '@muster/rexi';
+import type { JobStreams } from './job-streams.ts';
 import type { ReleasePin } from './release-pin.ts';
 
 export interface CastSpec {
@@ -92,6 +93,8 @@ export interface CastHandler {
   readonly context?: CallerContext | undefined;
   readonly pin?: ReleasePin | undefined;
   readonly leadsToNested?: boolean | undefined;
+  /** The byte streams of its request. Absent: it can have none. */
+  streams?(): JobStreams;
   runsOn?(release: string | undefined): void;
   init?(): void;
   rows?(message: Rows): void;

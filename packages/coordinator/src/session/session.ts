@@ -6,7 +6,7 @@
 import type { Clock, ClusterError, Timer } from '@muster/base';
 import { ProtocolError } from '@muster/base';
 import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
-import { Channel, CloseCode, formatRef, largeMemory, surelyDeadAfter } from '@muster/rexi';
+import { Channel, CloseCode, formatRef, hasAttachments, largeMemory, readableBy, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { GuardianSupervisor } from '../guardian/guardian-supervisor.ts';
@@ -99,12 +99,14 @@ export class Session {
    * counters in the order of the parts.
    * @throws ClusterError `not_serializable` for a cast that exceeds the message size.
    */
-  cast(spec: CastSpec, parts: readonly { readonly shard: Uint8Array; readonly handler: CastHandler }[]): number[] {
+  cast(given: CastSpec, parts: readonly { readonly shard: Uint8Array; readonly handler: CastHandler }[]): number[] {
     const { clock, constants, guardian } = this.#options;
     const { channel } = this.#state;
+    const peer = channel?.peer;
+    const spec = hasAttachments(given.args) ? { ...given, args: readableBy(peer, given.args) } : given;
     this.uses += 1;
     failpoint('before-cast');
-    const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));
+    const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard: readableBy(peer, shard) }));
     const counters = counted.map(({ counter }) => counter);
     const follow = argsFollow(spec, channel?.largest ?? constants.message);
     const message = castMessage(spec, counted, spec.deadline === Infinity ? 0 : clock.now(), follow);

@@ -8,8 +8,17 @@ import { Reading } from './rows.ts';
 /** The approximate length of a chunk: large enough to be cheap, small enough for a slow client. */
 const chunkLength = 2 ** 16;
 
+/** The source of a response's body. */
+export interface Chunks {
+  /** Undefined: the end. */
+  next(): Promise<Uint8Array | string | undefined>;
+  /** The text that replaces the rest after an error. Undefined: the response is cut off. */
+  failure(error: unknown): string | undefined;
+  end(): void;
+}
+
 /** The body of a response. Its chunks are made on demand, so a slow client slows the rows. */
-export class Body<Row> {
+export class Body<Row> implements Chunks {
   readonly #reading: Reading<Row>;
   readonly #format: Format<Row>;
   readonly #clock: Clock;

@@ -1,6 +1,9 @@
-// Streams rows as the body of a fetch `Response`, as NDJSON or server-sent events.
+// Streams rows as the body of a fetch `Response`, as NDJSON or server-sent events, and bytes as they are.
 import { systemClock, refuseUnknown } from '@muster/base';
+import type { Chunks } from './body.ts';
 import { Body } from './body.ts';
+import type { Bytes } from './bytes.ts';
+import { BytesBody } from './bytes.ts';
 import type { Format, NdjsonOptions, SseOptions } from './format.ts';
 import { ndjson, sse } from './format.ts';
 import type { Rows } from './rows.ts';
@@ -25,18 +28,35 @@ export function sseResponse<Row>(rows: Rows<Row>, options: SseOptions<Row> & Res
   return respond(rows, sse(options), options);
 }
 
+/**
+ * `sendBytes` for frameworks that return a `Response`, such as Hono. Resolves when there is a byte.
+ * @example
+ * app.post('/convert', (c) => bytesResponse(cluster.jobs.convert(c.req.raw.body)));
+ */
+export async function bytesResponse(bytes: Bytes | PromiseLike<Bytes>, init: ResponseInit = {}): Promise<Response> {
+  const body = new BytesBody(await bytes);
+  return responseOf(body, body.headers, init);
+}
+
 async function respond<Row>(rows: Rows<Row>, format: Format<Row>, init: ResponseInit): Promise<Response> {
   checkRows(rows);
-  const body = new Body(rows, format, systemClock);
+  return responseOf(new Body(rows, format, systemClock), format.headers, init);
+}
+
+async function responseOf(
+  body: Chunks,
+  defaults: Readonly<Record<string, string>>,
+  init: ResponseInit,
+): Promise<Response> {
   const { status, statusText, headers } = init;
   const all = new Headers(headers);
-  for (const [name, value] of Object.entries(format.headers)) if (!all.has(name)) all.set(name, value);
+  for (const [name, value] of Object.entries(defaults)) if (!all.has(name)) all.set(name, value);
   const stream = streamOf(body, await body.next());
   return new Response(stream, { headers: all, ...(status && { status }), ...(statusText && { statusText }) });
 }
 
 /** Wraps the body in a stream without a buffer: a chunk is made only after the previous one was read. */
-function streamOf<Row>(body: Body<Row>, first: string | undefined): ReadableStream<Uint8Array> {
+function streamOf(body: Chunks, first: Uint8Array | string | undefined): ReadableStream<Uint8Array> {
   const encoder = new TextEncoder();
   let chunk = first;
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
@@ -44,7 +64,7 @@ function streamOf<Row>(body: Body<Row>, first: string | undefined): ReadableStre
       // Skip empty chunks: after one, `pull` would not be called again.
       while (chunk === '') chunk = await body.next();
       if (chunk === undefined) return controller.close();
-      controller.enqueue(encoder.encode(chunk));
+      controller.enqueue(typeof chunk === 'string' ? encoder.encode(chunk) : chunk);
       chunk = '';
     } catch (error) {
       body.end();

@@ -1,8 +1,11 @@
-// Streams rows into a response of node:http, Express or Fastify, as NDJSON or server-sent events.
+// Streams rows into a response of node:http, Express or Fastify, as NDJSON or server-sent events, and bytes as they are.
 import { badOptions, systemClock, refuseUnknown } from '@muster/base';
 import type { ServerResponse } from 'node:http';
 import type { Http2ServerResponse } from 'node:http2';
+import type { Chunks } from './body.ts';
 import { Body } from './body.ts';
+import type { Bytes } from './bytes.ts';
+import { BytesBody } from './bytes.ts';
 import type { Format, NdjsonOptions, SseOptions } from './format.ts';
 import { ndjson, sse } from './format.ts';
 import type { Rows } from './rows.ts';
@@ -44,6 +47,23 @@ export function sendSse<Row>(to: HttpResponse, rows: Rows<Row>, options: SseOpti
   return send(to, rows, sse(options));
 }
 
+/**
+ * Sends the stream, blob or file that a job has returned, as fast as the client reads. If the client disconnects, the job stops. If it fails before the
+ * first byte, nothing is sent and the error is thrown. Afterwards, the body is cut off and the error is thrown.
+ * A blob sets `content-type` and `content-length`, and a file also its name, unless you have set those headers.
+ * @example
+ * app.post('/convert', async (req, res) => sendBytes(res, await cluster.jobs.convert(req)));
+ * @throws ClusterError `bad_options` if this is not a response, or these are not bytes.
+ */
+export async function sendBytes(to: HttpResponse, bytes: Bytes | PromiseLike<Bytes>): Promise<void> {
+  const body = new BytesBody(await bytes);
+  if (isResponse(to)) return sendChunks(new Sending(to, body.headers), body);
+  body.end();
+  throw badOptions(
+    "Bytes are sent to a response of node:http, node:http2 or Express, or to Fastify's reply; for Hono and the fetch standard there is bytesResponse.",
+  );
+}
+
 async function send<Row>(to: HttpResponse, rows: Rows<Row>, format: Format<Row>): Promise<void> {
   checkRows(rows);
   if (!isResponse(to)) {
@@ -52,8 +72,10 @@ async function send<Row>(to: HttpResponse, rows: Rows<Row>, format: Format<Row>)
       "Rows are sent to a response of node:http, node:http2 or Express, or to Fastify's reply; for Hono and the fetch standard there are ndjsonResponse and sseResponse.",
     );
   }
-  const response = new Sending(to, format.headers);
-  const body = new Body(rows, format, systemClock);
+  return sendChunks(new Sending(to, format.headers), new Body(rows, format, systemClock));
+}
+
+async function sendChunks(response: Sending, body: Chunks): Promise<void> {
   response.whenGone(() => body.end());
   try {
     for (let chunk = await body.next(); chunk !== undefined && !response.isGone; chunk = await body.next()) {
@@ -104,9 +126,9 @@ class Sending {
   }
 
   /** Resolves when more can be written, or the client has gone. */
-  async write(text: string): Promise<void> {
+  async write(chunk: Uint8Array | string): Promise<void> {
     this.#begin();
-    if (text === '' || writeTo(this.#raw, text) || this.isGone) return;
+    if (chunk.length === 0 || writeTo(this.#raw, chunk) || this.isGone) return;
     await new Promise<void>((resolve) => (this.#wake = resolve));
   }
 
@@ -157,6 +179,6 @@ class Sending {
 }
 
 /** Both response types have `write`, but no single call fits the overloads of both. */
-function writeTo(response: NodeResponse, text: string, written?: () => void): boolean {
-  return (response as ServerResponse).write(text, written);
+function writeTo(response: NodeResponse, chunk: Uint8Array | string, written?: () => void): boolean {
+  return (response as ServerResponse).write(chunk, written);
 }

@@ -33,6 +33,7 @@ export function runOf(task: Task, alone: boolean, ahead?: true): RunMessage {
     ahead,
     timedFromRun,
     overShards: task.overShards,
+    attaches: task.attaches,
     args,
   };
 }

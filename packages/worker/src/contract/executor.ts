@@ -107,6 +107,8 @@ export interface Task {
   readonly ofQueue?: boolean | undefined;
   /** Its request has several shards. Absent: no. */
   readonly overShards?: boolean | undefined;
+  /** Its caller has the capability `attachments`. Absent: no. */
+  readonly attaches?: boolean | undefined;
   /** Memory limit in bytes for the kernel, if the job has its own executor. Absent: none. */
   readonly memory?: number | undefined;
 }

@@ -1,7 +1,7 @@
 // The interfaces between an executor's runtime (`Host`) and the tasks that it runs (`HostedTask`). Through `TaskKind`
 // and `Resident`, actors add tasks of their own, in which other jobs run.
 
-import type { ChildBegin, Clock, ValueCodec } from '@muster/rexi';
+import type { ChildBegin, Clock, Inflow, ValueCodec } from '@muster/rexi';
 import type { FinalizedRefs, Store } from '@muster/store';
 import type { Failure } from '../contract/executor.ts';
 import type { JobContext } from '../job/context.ts';
@@ -18,7 +18,10 @@ export interface HostedTask extends Holder {
   readonly id: number;
   readonly host: Host;
   readonly job: RunnableJob;
-  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal'> & { readonly traced: Traced | undefined };
+  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal'> & {
+    readonly traced: Traced | undefined;
+    readonly attaches: boolean;
+  };
   /** The task in which it runs. Undefined: it runs by itself. */
   readonly resident: Resident | undefined;
   readonly state: 'open' | 'aborting' | 'ended';
@@ -64,6 +67,8 @@ export interface RunOptions {
   readonly message: RunMessage;
   readonly job: RunnableJob;
   readonly args: unknown;
+  /** The byte streams in `args`. */
+  readonly inflows?: readonly Inflow[] | undefined;
   /** The message's `shard`, if it is decoded already. */
   readonly part?: unknown;
   /** The task in which it runs. */

@@ -3,8 +3,8 @@
 // call back through `Host`, and `ended` starts the leftover check. `blame` assigns uncaught errors to jobs.
 
 import { hasTracer, SerialMap } from '@muster/base';
-import type { Clock } from '@muster/rexi';
-import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
+import type { Clock, Inflow } from '@muster/rexi';
+import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits, withInflows } from '@muster/rexi';
 import { holdTokenHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type FinalizedRefs } from '@muster/store';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
@@ -408,11 +408,14 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     if (job === undefined) return this.#refuse(message, failure('unknown_job', `Unknown job "${message.job}".`));
     let args: unknown;
     let part: unknown;
+    const inflows: Inflow[] = [];
     try {
       const special = job.kind?.codecOf(message, this);
       if (special !== undefined) args = special.unpack(message.args);
       else if (message.args.length > 0)
-        args = this.#heldObjects.of(message.task, () => this.codec.large().unpack(message.args));
+        args = this.#heldObjects.of(message.task, () =>
+          withInflows(inflows, () => this.codec.large().unpack(message.args)),
+        );
       if (mayHold(message.shard)) part = this.#heldObjects.of(message.task, () => this.codec.unpack(message.shard));
       if (job.refs === 'lazy') args = this.#withPlaceholders(message, args);
     } catch (error) {
@@ -420,8 +423,8 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     }
     if (isBatchPart(message.shard) && !job.stream && job.kind === undefined)
       this.#startBatch({ host: this, message, job, args });
-    else if (job.schema === undefined) this.#take({ host: this, message, job, args, part });
-    else void this.#check({ host: this, message, job, args, part });
+    else if (job.schema === undefined) this.#take({ host: this, message, job, args, inflows, part });
+    else void this.#check({ host: this, message, job, args, inflows, part });
   }
 
   #startBatch(order: RunOptions): void {

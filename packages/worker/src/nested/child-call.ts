@@ -2,10 +2,21 @@
 // series of asks: `begin`, then `more` for further rows, `news` for progress and log lines, and `leave` to cancel.
 
 import type { Carrier, Trace } from '@muster/base';
-import { badOptions } from '@muster/base';
-import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
-import { ClusterError, isObject, onAbort, shown, withConversion } from '@muster/rexi';
-import { TransferPin, pinOf, handOver, takeBack } from '@muster/store';
+import { badOptions, messageOf } from '@muster/base';
+import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, Inflow, SendOrder, ValueCodec } from '@muster/rexi';
+import {
+  Attachments,
+  ClusterError,
+  isObject,
+  onAbort,
+  onlyBytes,
+  shown,
+  withAttachments,
+  withConversion,
+  withInflows,
+} from '@muster/rexi';
+import { TransferPin, pinOf, handOver, repack, takeBack } from '@muster/store';
+import { ByteStreams } from './byte-streams.ts';
 import type { AskFrame } from './chunks.ts';
 import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './chunks.ts';
 
@@ -25,6 +36,11 @@ export interface ChildPort {
   readonly holds: ChildBegin['holds'];
   /** The pins of the owned and borrowed objects in its open requests. They are closed at the job's end. */
   readonly escorts: Set<TransferPin>;
+  /** Whether the coordinator has the capability `attachments`. */
+  readonly attaches?: boolean;
+  readonly sendOrder?: SendOrder;
+  /** The byte streams of its requests. They are closed at the job's end. */
+  readonly streams?: Set<ByteStreams>;
   ask(operation: AskOperation, payload: Uint8Array): Promise<Uint8Array>;
   /** Aborted when the job is aborted, so that its pending requests fail and it can end. */
   readonly ending: () => AbortSignal;
@@ -72,6 +88,7 @@ export class ChildCall {
   /** A large answer is being fetched. Later answers wait for it, so that notices stay in order. */
   #fetching: Promise<unknown> | undefined;
   #pins: readonly TransferPin[] = [];
+  #streams: ByteStreams | undefined;
   #isOver = false;
 
   constructor(port: ChildPort, number: number, target: ChildTarget, options: Options) {
@@ -96,6 +113,9 @@ export class ChildCall {
     const own = options['timeout'];
     const said = plainOptions(this.job, { ...(trace !== undefined && { trace }), ...options });
     const left = typeof own === 'number' && timeout !== undefined ? Math.min(own, timeout) : (own ?? timeout);
+    const attachments = this.#port.attaches === true ? new Attachments('streams') : undefined;
+    const pack = (): Buffer => withAttachments(attachments, () => this.#port.argsCodec.pack(args, 'args'));
+    const body = handOver(() => withConversion(true, pack));
     const begin: ChildBegin = {
       do: 'begin',
       request: this.#number,
@@ -104,6 +124,7 @@ export class ChildCall {
       news,
       explain: explain !== undefined,
       pieces: true,
+      streams: attachments?.streams.length,
       // The answer of a quorum may have one reference twice.
       ...(this.#port.readsSole === true && 'result' in said && this.#target.verb !== 'quorum' && { sole: true }),
       holds: this.#port.holds,
@@ -111,20 +132,78 @@ export class ChildCall {
       ...(atClose in options && { atClose: options[atClose] as ChildBegin['atClose'] }),
       ...(keepsFiles in options && { keepsFiles: true }),
     };
-    const body = handOver(() => withConversion(true, () => this.#port.argsCodec.pack(args, 'args')));
     this.#endWith(signal, this.#port.ending());
-    return this.#await(this.#start(begin, body));
+    return this.#await(this.#start(begin, body, attachments));
   }
 
-  async #start(begin: ChildBegin, body: Uint8Array): Promise<ChildReply> {
-    const { codec } = this.#port;
+  /** Starts the request, and resolves with its value. Streams in that keep the request going. */
+  async value(args: unknown, options: Options): Promise<unknown> {
+    const { body } = await this.begin(args, options);
+    const inflows: Inflow[] = [];
+    const value = withInflows(inflows, () => this.#port.codec.unpack(body));
+    if (inflows.length === 0) this.#closeStreams();
+    else void this.#receive(inflows);
+    return value;
+  }
+
+  async #receive(inflows: readonly Inflow[]): Promise<void> {
+    const { signal } = this.#callbacks;
+    const forget = signal && onAbort(signal, () => this.#closeStreams(this.#cancelled(signal)));
+    await this.#openStreams().receive(inflows);
+    forget?.();
+    this.#closeStreams();
+  }
+
+  #sendStreams(streams: Attachments['streams'], begun: Promise<void>): void {
+    this.#openStreams()
+      .send(streams, begun)
+      .catch((cause: unknown) => {
+        if (this.#streams === undefined) return;
+        const text = `A stream in the arguments has failed: ${messageOf(cause)}`;
+        const error = new ClusterError('cancelled', text, { job: this.job, cause });
+        this.#stop?.(error);
+        this.#closeStreams(error);
+      });
+  }
+
+  #openStreams(): ByteStreams {
+    const { codec, streams } = this.#port;
+    this.#streams ??= new ByteStreams(
+      { codec, ask: (_, payload) => this.#port.ask('ask-aside', payload) },
+      this.#number,
+    );
+    streams?.add(this.#streams);
+    return this.#streams;
+  }
+
+  #closeStreams(error?: Error): void {
+    const streams = this.#streams;
+    if (streams === undefined) return;
+    this.#streams = undefined;
+    this.#port.streams?.delete(streams);
+    streams.close(error ?? new ClusterError('closed', 'The request is over.', { job: this.job }));
+    this.#send('ask-aside', { do: 'leave', request: this.#number }).catch(nothing);
+  }
+
+  async #start(begin: ChildBegin, packed: Uint8Array, attachments: Attachments | undefined): Promise<ChildReply> {
+    const { codec, sendOrder } = this.#port;
     let head: Uint8Array = empty;
+    let body = packed;
+    let begun = nothing;
+    if (attachments?.streams.length)
+      this.#sendStreams(attachments.streams, new Promise((resolve) => (begun = resolve)));
     try {
       const carries = pinOf(body)?.texts;
-      head = handOver(() =>
-        withConversion(true, () => codec.pack(carries === undefined ? begin : { ...begin, carries }, 'options')),
-      );
+      const pack = (): Buffer => codec.pack(carries === undefined ? begin : { ...begin, carries }, 'options');
+      head = handOver(() => withConversion(true, () => withAttachments(attachments && onlyBytes, pack)));
       if ((pinOf(head) ?? pinOf(body)) !== undefined) this.#escort([head, body]);
+      const reading = attachments?.isUnread === true ? attachments.fill(packed) : undefined;
+      const read = reading?.then((filled) => {
+        body = repack(packed, () => filled);
+      });
+      const turn = begin.actor === undefined || sendOrder === undefined ? read : sendOrder.after(read);
+      if (turn !== undefined) await turn;
+      this.#assertOpen();
       if (!fitsWhole({ head, body })) {
         await sendPieces(this.#aside, this.#number, head, codec);
         this.#assertOpen();
@@ -135,6 +214,7 @@ export class ChildCall {
       throw error;
     }
     const answer = this.#exchange('ask', { head, body });
+    begun();
     if (begin.news.progress || begin.news.log) void this.#receiveNotices();
     return answer;
   }
@@ -168,6 +248,7 @@ export class ChildCall {
     this.#end();
     const tell = this.#callbacks[onCancel];
     const left = this.#send('ask-aside', { do: 'leave', request: this.#number, ...(tell && { awaitsEnd: true }) });
+    this.#closeStreams();
     const isDead = left.then(({ head }) => head.is === 'left' && head.hasEnded === true).catch(() => false);
     tell?.(isDead);
   }
@@ -181,6 +262,7 @@ export class ChildCall {
       if (this.#pins.length > 0 && head.is !== 'rows') this.#conclude(head);
       if (head.is === 'error') throw head.error;
       if (head.is !== 'rows') this.#finish(head);
+      if (head.is === 'end') this.#closeStreams();
       return answered;
     } catch (error) {
       this.cancel();

@@ -11,10 +11,11 @@ export interface AskFrame {
   readonly body: Uint8Array;
 }
 
-export function joinAsk({ head, body }: AskFrame): Uint8Array {
+/** `rest`: further pieces of the body. */
+export function joinAsk({ head, body }: AskFrame, rest: readonly Uint8Array[] = []): Uint8Array {
   const size = Buffer.allocUnsafe(4);
   size.writeUInt32BE(head.length);
-  return Buffer.concat([size, head, body]);
+  return Buffer.concat([size, head, body, ...rest]);
 }
 
 /** @throws RangeError for invalid bytes */

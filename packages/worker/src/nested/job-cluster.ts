@@ -12,6 +12,8 @@ import {
   onAbort,
   systemClock,
   verbsOf,
+  onlyBytes,
+  withAttachments,
   withConversion,
 } from '@muster/rexi';
 import { repeatable } from '@muster/store';
@@ -129,7 +131,10 @@ export class JobCluster implements Caller {
       concurrency: () => mapConcurrency,
       call: async (item, index, signal, retry) =>
         this.call(job, item, { ...ofCalls, ...noticesOf(ofCalls, index), key: keyOf(item), signal, retry }),
-      pack: (item) => repeatable(() => withConversion(true, () => this.#port.argsCodec.pack(item, 'args'))),
+      pack: (item) =>
+        repeatable(() =>
+          withConversion(true, () => withAttachments(onlyBytes, () => this.#port.argsCodec.pack(item, 'args'))),
+        ),
       unpack: (item) => this.#port.argsCodec.unpack(item),
     });
   }
@@ -179,7 +184,7 @@ export class JobCluster implements Caller {
     const call = this.#begin(wanted, options);
     if (wanted.actor !== undefined && options['signal'] === undefined) this.#openMessages.add(call);
     try {
-      return this.#port.codec.unpack((await call.begin(args, options)).body);
+      return await call.value(args, options);
     } finally {
       this.#openMessages.delete(call);
     }

@@ -76,6 +76,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       timedFromRun: since('ahead', flag),
       traced: since('spans', traced),
       overShards: since('over-shards', flag),
+      attaches: since('attachments', flag),
     },
     payload: 'args',
   },

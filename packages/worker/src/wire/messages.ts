@@ -29,6 +29,7 @@ const capabilities: Readonly<
     | 'stray'
     | 'late-work'
     | 'over-shards'
+    | 'attachments'
     | 'batches'
     | 'reports'
     | 'queue-children'
@@ -71,6 +72,8 @@ const capabilities: Readonly<
     'The executor says `awaits-exit` once it has hooks or listeners for its end, says `unfinished`, and obeys `exit`.',
   warm: 'The executor says `warm` when its values of `ctx.local` change.',
   flush: 'The executor obeys `flush`.',
+  attachments:
+    'Both sides accept values with a Uint8Array, a blob or a stream. The executor reads `attaches` in `run`.',
   'over-shards': 'The executor reads `overShards` in `run`.',
 };
 
@@ -144,6 +147,8 @@ export interface RunMessage {
   readonly timedFromRun?: boolean | undefined;
   /** Its request has several shards. Absent: no. */
   readonly overShards?: boolean | undefined;
+  /** Its caller has the capability `attachments`. Absent: no. */
+  readonly attaches?: boolean | undefined;
   readonly args: Uint8Array;
 }
 

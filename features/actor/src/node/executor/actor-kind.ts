@@ -77,13 +77,13 @@ function startHalt(order: RunOptions, actor: unknown, tasks: Tasks): Failure | u
 }
 
 function startMessage(
-  { host, message, job, args, part }: RunOptions,
+  { host, message, job, args, inflows, part }: RunOptions,
   actor: unknown,
   tasks: Tasks,
 ): Failure | undefined {
   if (!(actor instanceof ActorTask) || !actor.isUp)
     return failure('executor_lost', 'The actor ended before its message started.');
-  const task = messageOf({ host, message, job: actor.bound(job), args, part, resident: actor }, actor);
+  const task = messageOf({ host, message, job: actor.bound(job), args, inflows, part, resident: actor }, actor);
   if (task === undefined) return failure('unknown_job', 'The actor was reloaded, and takes no idempotency keys now.');
   tasks.add(task);
   actor.admit(task, job.actor?.concurrent === true, () => tasks.begin(task));

@@ -77,9 +77,9 @@ export class BatchTask extends RunningTask {
     // Nobody would get the value. Packing it would give its owned objects away.
     if (this.state !== 'open') return item;
     try {
-      const { keys, value: packed } = this.pack(value);
+      const { keys, value: packed, attachments } = this.pack(value, 'blobs');
       this.keepObjects(keys);
-      return packed;
+      return attachments?.isUnread === true ? await attachments.fill(packed) : packed;
     } catch (error) {
       return this.#exit(notSerializable(error));
     }

@@ -1,6 +1,7 @@
 import type { Span } from '@muster/base';
 import { AsyncResource } from 'node:async_hooks';
-import { ClusterError, droppedResult, isQueuedPart, withConversion } from '@muster/rexi';
+import type { Takes } from '@muster/rexi';
+import { Attachments, ClusterError, droppedResult, isQueuedPart, withAttachments, withConversion } from '@muster/rexi';
 import { pinOf, handOver, isHoldToken, isObjectRef, soleMark } from '@muster/store';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
@@ -39,6 +40,8 @@ const none: readonly never[] = [];
 interface Packed {
   readonly keys: readonly string[];
   readonly value: Uint8Array;
+  /** Absent: the value is ready to be sent. */
+  readonly attachments?: Attachments;
 }
 
 /** A running job. It ends once, and later output is ignored. */
@@ -80,7 +83,7 @@ export abstract class RunningTask implements HostedTask {
   /** From when its timers are muted, unless its code ends before. */
   #mutedAt = Infinity;
 
-  constructor({ host, message, job, args, part, resident }: RunOptions) {
+  constructor({ host, message, job, args, inflows, part, resident }: RunOptions) {
     this.host = host;
     this.resident = resident;
     this.id = message.task;
@@ -91,6 +94,7 @@ export abstract class RunningTask implements HostedTask {
     this.args = args;
     const { Context = TaskContext }: ExtendedJob = job;
     this.context = new Context(this, message, part);
+    if (inflows?.length) void this.context.streams().receive(inflows);
   }
 
   /** Resources that it starts belong to it, or to its resident. */
@@ -336,7 +340,14 @@ export abstract class RunningTask implements HostedTask {
   /** `isExclusive`: the value is a reference that the job has never seen. The agent learns that from a mark behind its key. */
   #sendResult(type: 'reply' | 'last', value: unknown, isExclusive = false): void {
     try {
-      const { keys, value: packed } = this.pack(value);
+      const takes = type === 'reply' && this.context.queued === undefined ? 'streams' : 'blobs';
+      const { keys, value: packed, attachments } = this.pack(value, takes);
+      if (attachments !== undefined) {
+        this.#sendAttached(type, { keys, value: packed }, attachments).catch((error: unknown) =>
+          this.fail(thrown(error, this.host.codec)),
+        );
+        return;
+      }
       this.finish({ type, task: this.id, keys: isExclusive ? [...keys, soleMark] : keys, value: packed });
     } catch (error) {
       const failed = notSerializable(error);
@@ -345,15 +356,32 @@ export abstract class RunningTask implements HostedTask {
     }
   }
 
-  protected pack(value: unknown, mayBeLarge = true): Packed {
+  /** A value with streams goes ahead of them, and the job's reply only says that they have ended. */
+  async #sendAttached(type: 'reply' | 'last', { keys, value }: Packed, attachments: Attachments): Promise<void> {
+    const filled = attachments.isUnread ? attachments.fill(value) : Promise.resolve(value);
+    if (attachments.streams.length === 0) return this.finish({ type, task: this.id, keys, value: await filled });
+    const streams = this.context.streams();
+    this.keepObjects(keys);
+    await streams.send(
+      attachments.streams,
+      filled.then((result) => streams.open(result, this.resident !== undefined)),
+    );
+    this.finish({ type, task: this.id, ...this.pack(undefined) });
+  }
+
+  protected pack(value: unknown, takes: Takes = 'bytes', mayBeLarge = true): Packed {
     // Muster's own callers ask for smaller pages when one is refused.
     const codec = mayBeLarge && this.job.kind?.isOwn !== true ? this.host.codec.large() : this.host.codec;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
     const encode = (): Packed => {
-      const snapshot = withConversion(this.converts, () => codec.snapshot(value, 'result'));
+      const attachments = this.context.attaches ? new Attachments(takes) : undefined;
+      const snapshot = withConversion(this.converts, () =>
+        withAttachments(attachments, () => codec.snapshot(value, 'result')),
+      );
       const keys = snapshot.refs.length === 0 ? snapshot.refs : [...new Set(snapshot.refs)];
-      return { keys, value: codec.packSnapshot(snapshot) };
+      const packed = { keys, value: codec.packSnapshot(snapshot) };
+      return attachments?.isUnread || attachments?.streams.length ? { ...packed, attachments } : packed;
     };
     return handOver(encode, this.unsent, true);
   }
@@ -371,7 +399,7 @@ export abstract class RunningTask implements HostedTask {
   /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */
   #packed(value: unknown, max: number): Packed | undefined {
     try {
-      const packed = this.pack(value, false);
+      const packed = this.pack(value, 'bytes', false);
       return packed.value.length <= max || pinOf(packed) !== undefined ? packed : undefined;
     } catch {
       return undefined; // The store reports the error, if any.

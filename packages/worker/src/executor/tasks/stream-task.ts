@@ -1,6 +1,6 @@
 import type { ShuffleCommand, Timer } from '@muster/rexi';
 import { handOver } from '@muster/store';
-import { withConversion } from '@muster/rexi';
+import { onlyBytes, withAttachments, withConversion } from '@muster/rexi';
 import type { Failure, Totals } from '../../contract/executor.ts';
 import { inBlocks } from '../../job/handing-over.ts';
 import type { Thrown } from './failure.ts';
@@ -188,7 +188,7 @@ export class StreamTask extends RunningTask {
     try {
       const bytes = this.#write(row);
       this.#flow.hold(
-        bytes ?? handOver(() => withConversion(this.converts, () => this.#rows.add(row)), this.unsent, true),
+        bytes ?? handOver(() => withConversion(this.converts, () => this.#pack(row)), this.unsent, true),
         bytes !== undefined,
       );
     } catch (error) {
@@ -198,6 +198,10 @@ export class StreamTask extends RunningTask {
     }
     this.#scheduleSend();
     return true;
+  }
+
+  #pack(row: unknown): number {
+    return withAttachments(this.context.attaches ? onlyBytes : undefined, () => this.#rows.add(row));
   }
 
   /** Writes the row into this batch or the next one. Returns its size in bytes. Undefined: the row needs the codec. */

@@ -1,9 +1,10 @@
 import { isUntraced } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
-import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
+import { ClusterError, errorHook, gatheredCodec, SendOrder, ValueCodec } from '@muster/rexi';
 import type { TransferPin } from '@muster/store';
 import { holdTokenHook, refHook, soleMark } from '@muster/store';
 import type { HostedTask } from '../host.ts';
+import type { ByteStreams } from '../../nested/byte-streams.ts';
 import type { ChildPort } from '../../nested/child-call.ts';
 import type { JobCluster } from '../../nested/job-cluster.ts';
 import { carrierFrom } from './task-span.ts';
@@ -21,6 +22,7 @@ export class TaskCluster {
    */
   readonly #held: Disposable[] = [];
   readonly #pins: Set<TransferPin> = new Set();
+  readonly #streams: Set<ByteStreams> = new Set();
   readonly #task: HostedTask;
   /** Each rejects one of the open requests. */
   readonly #open: Set<(error: Error) => void> = new Set();
@@ -44,6 +46,9 @@ export class TaskCluster {
       readsSole: host.soleRefs !== undefined,
       holds: task.resident?.heldBy(task),
       escorts: this.#pins,
+      attaches: context.attaches,
+      sendOrder: new SendOrder(),
+      streams: this.#streams,
       ask: (operation, payload) =>
         task.state === 'ended'
           ? Promise.reject(ended(task))
@@ -74,10 +79,15 @@ export class TaskCluster {
     for (const ask of this.cluster.detachMessages()) task.host.ask(task, 'ask-aside', ask).catch(() => undefined);
   }
 
+  closeStreams(error: Error): void {
+    for (const streams of this.#streams) streams.close(error);
+  }
+
   close(): void {
     this.#detachMessages();
     // Reject the open requests, or code that runs on after the job would wait for them until its time limit.
     if (this.#task.hasLatePromises && !this.#task.isOver) for (const reject of this.#open) reject(ended(this.#task));
+    if (this.#streams.size > 0) this.closeStreams(ended(this.#task));
     for (const escort of this.#pins) escort.close();
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }

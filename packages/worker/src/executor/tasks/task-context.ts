@@ -2,10 +2,19 @@
 // workflows.
 
 import { shown } from '@muster/base';
-import type { Queued, QueuedPart, ShuffleCommand, Trace } from '@muster/rexi';
-import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
-import { FinalizedRefs, type ObjectRef } from '@muster/store';
+import type { Queued, QueuedPart, ShuffleCommand, Trace, ValueCodec } from '@muster/rexi';
+import {
+  ClusterError,
+  gatheredCodec,
+  isQueuedPart,
+  onlyBytes,
+  queuedOf,
+  withAttachments,
+  withConversion,
+} from '@muster/rexi';
+import { FinalizedRefs, refHook, type ObjectRef } from '@muster/store';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
+import { ByteStreams } from '../../nested/byte-streams.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
@@ -50,6 +59,8 @@ function partOf(decoded: unknown): JobPart {
   return { after, groupLevel, part, shard, shuffle, takesBlocks };
 }
 
+const answerCodecs: WeakMap<object, ValueCodec> = new WeakMap();
+
 /**
  * The context of a job. Most jobs use little of it, and tens of thousands can start per second, so all members are
  * created on first use. They are functions that can be detached from the object.
@@ -61,6 +72,8 @@ export class TaskContext implements JobContext {
   readonly deadline: number | undefined;
   readonly trace: Trace | undefined;
   readonly overShards: boolean;
+  /** Whether its caller has the capability `attachments`. */
+  readonly attaches: boolean;
   readonly #traced: Traced | undefined;
   /** For a job that supervises other code: called before an uncaught error ends the job. */
   declare onUncaught?: (error: unknown) => void;
@@ -74,8 +87,14 @@ export class TaskContext implements JobContext {
   #stored: FinalizedRefs | undefined;
   #tmpDir: string | undefined;
   #cluster: TaskCluster | undefined;
+  #streams: ByteStreams | undefined;
 
-  constructor(task: HostedTask, { ref, timeLeft, shard, trace, traced, overShards }: RunMessage, part?: unknown) {
+  constructor(
+    task: HostedTask,
+    { ref, timeLeft, shard, trace, traced, overShards, attaches }: RunMessage,
+    part?: unknown,
+  ) {
+    this.attaches = attaches === true;
     this.#task = task;
     this.ref = ref;
     this.trace = trace;
@@ -198,6 +217,19 @@ export class TaskContext implements JobContext {
     return (this.#cluster ??= new TaskCluster(this.#task, Cluster)).cluster as unknown as JobContext['cluster'];
   }
 
+  /** The byte streams in its arguments and its result. */
+  streams(): ByteStreams {
+    const task = this.#task;
+    const { host } = task;
+    // Its errors come whole.
+    const codec = answerCodecs.get(host) ?? gatheredCodec(refHook(host.store));
+    answerCodecs.set(host, codec);
+    return (this.#streams ??= new ByteStreams(
+      { codec, clock: host.clock, ask: (operation, payload) => host.ask(task, operation, payload) },
+      0,
+    ));
+  }
+
   get log(): JobContext['log'] {
     const { host, notices } = this.#task;
     return (message, fields) => {
@@ -210,7 +242,10 @@ export class TaskContext implements JobContext {
     const { host, notices } = this.#task;
     return (value) => {
       if (!this.#open) return;
-      const { packed, keys } = withConversion(true, () => packProgress(host.plainCodec, value));
+      const bytes = this.attaches ? onlyBytes : undefined;
+      const { packed, keys } = withConversion(true, () =>
+        withAttachments(bytes, () => packProgress(host.plainCodec, value)),
+      );
       this.#task.keepObjects(keys);
       notices.progress(packed);
     };
@@ -271,6 +306,11 @@ export class TaskContext implements JobContext {
     this.#aborted ??= reason;
     const controller = this.#controller;
     if (controller !== undefined) this.#task.host.inside(this.#task, () => controller.abort(this.#aborted));
+    if (this.#streams === undefined && this.#cluster === undefined) return;
+    this.#task.host.inside(this.#task, () => {
+      this.#streams?.close(reason);
+      this.#cluster?.closeStreams(reason);
+    });
   }
 
   /** Whether aborted work has thrown this: the signal's reason, or an `AbortError` of Node that has it as its cause. */
@@ -282,6 +322,9 @@ export class TaskContext implements JobContext {
   /** The job has ended. Its later output is ignored. */
   close(): void {
     this.#store = undefined;
+    this.#streams?.close(
+      new ClusterError('closed', 'The job has ended, so its streams were released. Read them before it returns.'),
+    );
     this.#cluster?.close();
   }
 

@@ -153,6 +153,7 @@ export class Admission {
       timeLeft,
       ofQueue: cast.ofQueue,
       overShards: cast.overShards,
+      attaches: session.supports('attachments'),
       actor: undefined, // V8 is slow to add a field to a copy.
     };
     const job = newJob({ session, counter, kind, entry, task, priority: cast.priority, limits, since: arrival.now });

@@ -6,6 +6,7 @@
 
 import type { Timer } from '@muster/base';
 import { messageOf, pause } from '@muster/base';
+import { withoutAttachments } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ExecutorEvents, JobEntry, JobView, SessionView, Task } from '@muster/worker/extension';
 import type { ActorsOptions } from '../actors-options.ts';
@@ -170,7 +171,7 @@ export class Router {
   }
 
   heard(from: string, { id, say, args }: RelayCall): void {
-    if (say === 'message') return this.#accept(from, id, args[0] as Task, args[1] as number | undefined);
+    if (say === 'message') return this.#accept(from, id, taskIn(args), args[1] as number | undefined);
     if (say === 'bye') return this.#left(from);
     const inbound = inboundMethods.has(say) ? this.#guests.get(from)?.inboundCalls.get(id) : undefined;
     if (inbound !== undefined) return (inbound[say as 'abort'] as (...args: unknown[]) => void)(...args);
@@ -319,10 +320,12 @@ export class Router {
       else {
         earlierAt.add(to);
         call.at = to;
-        call.receipt = this.#send(to, call.job.task.id, 'message', [
-          call.job.task,
-          this.#options.ownership.membership.position,
-        ]);
+        call.receipt = this.#send(
+          to,
+          call.job.task.id,
+          'message',
+          messageOfTask(call.job.task, this.#options.ownership.membership.position),
+        );
       }
     }
   }
@@ -454,4 +457,14 @@ export class Router {
     guest.inboundCalls.set(id, inbound);
     this.enter(inbound, inbound, seen);
   }
+}
+
+/** The other copy may run 0.6. It reads a Uint8Array only as a Buffer, and ignores the real arguments at the end. */
+function messageOfTask(task: Task, seen: number): unknown[] {
+  const args = withoutAttachments(task.args) ?? task.args;
+  return args === task.args ? [task, seen] : [{ ...task, args }, seen, task.args];
+}
+
+function taskIn([task, , args]: readonly unknown[]): Task {
+  return args === undefined ? (task as Task) : { ...(task as Task), args: args as Uint8Array };
 }
