@@ -9,9 +9,9 @@ export const about = 'the calls that the guides show, with default options, next
 
 const moduleOf = (/** @type {string} */ path) => new URL(`../${path}.mjs`, import.meta.url).href;
 
-/** 5,000 rows are 330 KB of JSON. */
-const usual = { one: { atOnce: 1, size: 1 }, many: { atOnce: 32, size: 1 }, large: { atOnce: 1, size: 5_000 } };
-const small = { one: usual.one, many: usual.many };
+/** Many come first, since they get the code compiled soonest. 5,000 rows are 330 KB of JSON. */
+const usual = { many: { atOnce: 32, size: 1 }, one: { atOnce: 1, size: 1 }, large: { atOnce: 1, size: 5_000 } };
+const small = { many: usual.many, one: usual.one };
 const crowd = { atOnce: 200, size: 1 };
 
 /** The calls that each rival is compared with, and their shapes. @type {Record<string, { server?: () => Promise<any>, calls: Record<string, object> }>} */
@@ -79,10 +79,11 @@ export async function run({ rounds, quick }) {
         client: { rival, ...server?.theirs },
       }),
     ];
-    for (const { label, ...order } of orders) {
+    for (const [at, { label, ...order }] of orders.entries()) {
+      const warmUp = at === 0 ? 12 : 2;
       const wanted = [/** @type {const} */ ({ name: label, figure: 'rate', unit: 'calls/s', better: 'higher' })];
       const timed = { ...order, ms: quick ? 150 : 600 };
-      results.push(...(await compare({ label, sides: sides.map((side) => [side, timed]), wanted, rounds, warmUp: 2 })));
+      results.push(...(await compare({ label, sides: sides.map((side) => [side, timed]), wanted, rounds, warmUp })));
     }
     await Promise.all(sides.map((side) => side.close()));
     await server?.close();
