@@ -1,4 +1,5 @@
-// Copies a durable actor's state in memory, so that the changes of a failed message can be undone without a restart.
+// Copies a durable actor's state in memory, so that the changes of a failed message can be undone without a restart,
+// and a message that has changed nothing is recognized without packing the state.
 
 import { bytesOf, childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
@@ -41,9 +42,18 @@ export class Checkpoint {
     }
   }
 
-  /** Returns the objects that had changed. */
-  restore(): object[] {
-    return this.#objects.filter((object, at) => restore(object, this.#copies[at] as object));
+  /** Whether nothing has changed. The checkpoint must have been made of all objects in a serializable state. */
+  isCurrent(state: unknown): boolean {
+    const copies = this.#copies;
+    return (
+      this.isWhole &&
+      this.#objects[0] === state &&
+      this.#objects.every((object, at) => isSame(object, copies[at] as object))
+    );
+  }
+
+  restore(): void {
+    for (const [at, object] of this.#objects.entries()) restore(object, this.#copies[at] as object);
   }
 }
 
@@ -89,18 +99,38 @@ function sizeOf(object: object): number {
   }
 }
 
-/** Returns whether the object had changed. */
-function restore(object: object, copy: object): boolean {
+function restore(object: object, copy: object): void {
+  if (isSame(object, copy)) return;
   const sort = sortOf(object);
-  if (sort === 'date') {
-    const before = (object as Date).getTime();
-    return !Object.is(before, (object as Date).setTime((copy as Date).getTime()));
+  if (sort === 'date') (object as Date).setTime((copy as Date).getTime());
+  else if (sort === 'bytes') (copy as Buffer).copy(bytesOf(object));
+  else refill(object, entriesOf(copy));
+}
+
+function isSame(object: object, copy: object): boolean {
+  const sort = sortOf(object);
+  if (sort === 'date') return Object.is((object as Date).getTime(), (copy as Date).getTime());
+  if (sort === 'bytes') return bytesOf(object).equals(copy as Buffer);
+  if (sort === 'record' || sort === 'instance') return hasSameFields(object as Fields, copy as Fields);
+  if (sort === 'list') return isSameList(object as unknown[], copy as unknown[]);
+  const keysOf = (map: object): unknown[] => (sort === 'map' ? [...Map.prototype.keys.call(map)] : []);
+  return isSameList(keysOf(object), keysOf(copy)) && isSameList([...childrenOf(object)], [...childrenOf(copy)]);
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function hasSameFields(record: Fields, copy: Fields): boolean {
+  const names = Object.keys(copy);
+  let at = 0;
+  // V8 reads the fields in this loop without a look-up.
+  for (const name in record) {
+    if (!Object.prototype.hasOwnProperty.call(record, name)) continue;
+    if (name !== names[at++] || !Object.is(record[name], copy[name])) return false;
   }
-  if (sort === 'bytes') return !bytesOf(object).equals(copy as Buffer) && (copy as Buffer).copy(bytesOf(object)) > 0;
-  const entries = entriesOf(copy);
-  const before = entries.flat();
-  const now = entriesOf(object).flat();
-  if (now.length === before.length && now.every((each, at) => Object.is(each, before[at]))) return false;
-  refill(object, entries);
-  return true;
+  return at === names.length;
+}
+
+/** Unlike `every`, it does not skip holes. */
+function isSameList(list: readonly unknown[], copy: readonly unknown[]): boolean {
+  return list.length === copy.length && list.findIndex((value, at) => !Object.is(value, copy[at])) < 0;
 }

@@ -26,7 +26,15 @@ export function survey(value: unknown): { readonly links: readonly number[]; rea
       lastFirst = first;
       return;
     }
-    for (const child of childrenOf(object, sort)) if (isObject(child)) visit(child);
+    if (sort === 'record') visitFields(object as Record<string, unknown>);
+    else for (const child of childrenOf(object, sort)) if (isObject(child)) visit(child);
+  };
+  // Like `childrenOf`, but without a list for each record.
+  const visitFields = (record: Record<string, unknown>): void => {
+    for (const name in record) {
+      const child = Object.prototype.hasOwnProperty.call(record, name) && record[name];
+      if (isObject(child)) visit(child);
+    }
   };
   if (isObject(value)) visit(value);
   return { links, objects: numbers.keys() };

@@ -1,6 +1,6 @@
 import { ValueCodec } from '@muster/rexi';
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { readVersion } from '../agent/journal/state-version.ts';
 import { unpackState } from './durable-state.ts';
 import { StoredState } from './stored-state.ts';
@@ -66,4 +66,72 @@ it('Undoing changes puts the same objects back, and leaves alone those that a ha
   expect(stored.undo(state)).toBe(true);
   expect([state, defaults, stored.bytes.length]).toEqual([before, { count: 7 }, 0]);
   expect(state.lines[0]).toBe(line);
+});
+
+/** A state with every sort of object that can be stored. */
+const mixed = () => ({
+  record: { a: 1, b: 0, c: { deep: 1 } } as Record<string, unknown>,
+  list: [1, { n: 1 }, 'x'] as unknown[],
+  map: new Map<unknown, unknown>([['a', { n: 1 }]]),
+  set: new Set<unknown>([1, 2]),
+  date: new Date(0),
+  bytes: Buffer.of(1, 2),
+  rows: Array.from({ length: 3 }, (_, id) => ({ id, name: `row ${id}` })),
+});
+
+const edits: ((state: ReturnType<typeof mixed>, n: number) => unknown)[] = [
+  () => 'nothing',
+  ({ record }, n) => (record['b'] = [0, -0, undefined, null][n % 4]),
+  ({ record }, n) => (record[`new${n % 2}`] = undefined),
+  ({ record }, n) => Reflect.deleteProperty(record, ['a', 'b', 'new0'][n % 3] as string),
+  ({ record }) => Reflect.deleteProperty(record, 'a') && (record['a'] = 1),
+  ({ record }, n) => Object.assign(record['c'] as object, { deep: n }),
+  (state) => (state.record = structuredClone(state.record)),
+  ({ list }, n) => list.push({ n }),
+  ({ list }) => list.push(list[1]),
+  ({ list }) => list.pop(),
+  ({ list }, n) => Object.assign(Object(list.at(-1)) as object, { n }),
+  ({ map }, n) => map.set(n % 3, n),
+  ({ map }) => map.delete('a'),
+  ({ set }, n) => set.add({ n }),
+  ({ set }, n) => Object.assign(Object([...set].at(-1)) as object, { n }),
+  ({ map }, n) => Object.assign(Object([...map.values()].at(0)) as object, { n }),
+  ({ set }, n) => set.delete(n % 3) || set.add(n % 3),
+  ({ date }, n) => date.setTime(n),
+  ({ bytes }, n) => bytes.fill(n),
+  ({ rows }, n) => Object.assign(rows.at(-1) as object, { id: n }),
+];
+
+it('A message counts as a change exactly if the state packs to other bytes', () => {
+  const steps = fc.array(fc.tuple(fc.constantFrom(...edits), fc.nat(20)), { minLength: 8, maxLength: 12 });
+  fc.assert(
+    fc.property(steps, (all) => {
+      const stored = new StoredState(codec, options);
+      const state = mixed();
+      let before = stored.begin(state).bytes;
+      for (const [edit, n] of all) {
+        edit(state, n);
+        const { bytes } = stored.pack(state);
+        expect(stored.changeOf(state) === undefined).toBe(bytes.equals(before));
+        before = bytes;
+      }
+    }),
+  );
+});
+
+it('A state that was only read is not packed again', () => {
+  const counted = new ValueCodec();
+  const stored = new StoredState(counted, options);
+  const state = mixed();
+  stored.begin(state);
+  const packing = vi.spyOn(counted, 'snapshot');
+  expect([stored.changeOf(state), packing.mock.calls.length]).toEqual([undefined, 0]);
+});
+
+it('A large plain state has the bytes that the general codec writes, also after the next one was packed', () => {
+  const stored = new StoredState(codec, options);
+  const rows = Array.from({ length: 5_000 }, (_, id) => ({ id, name: `row ${id}`, at: new Date(id) }));
+  const { bytes } = stored.pack(rows);
+  stored.pack(rows.toReversed());
+  expect(bytes.equals(codec.packSnapshot(codec.snapshot(rows)))).toBe(true);
 });

@@ -1,9 +1,9 @@
-// Tracks the state of a durable actor without `apply` in its executor: packs it after each handler, gives the
+// Tracks the state of a durable actor without `apply` in its executor: packs it after each change, gives the
 // difference for the log, and undoes unsaved changes.
 
 import { orUndefined } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, largeMemory } from '@muster/rexi';
 import { maxListBytes } from '../agent/journal/journal-entry.ts';
 import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
 import { withLinks, withVersion } from '../agent/journal/state-version.ts';
@@ -38,7 +38,7 @@ interface Packed {
   readonly passing: readonly string[];
 }
 
-/** The packed state of a durable actor without `apply`. It finds what handlers have changed by packing the state again. */
+/** The packed state of a durable actor without `apply`. If a handler has changed the state, it packs all of it again. */
 export class StoredState {
   /** The state at the last check. */
   #now: Stage = { bytes: nothing, seen: nothing };
@@ -96,14 +96,21 @@ export class StoredState {
    */
   changeOf(state: unknown): Uint8Array | undefined {
     const { bytes, seen } = this.#now;
+    const mustSave = this.#keepsFirst && bytes.length === 0;
+    if (!mustSave && this.#isUntouched(state)) return undefined;
     const packed = this.pack(state);
-    if (packed.bytes.equals(seen) && !(this.#keepsFirst && bytes.length === 0)) return undefined;
+    if (!mustSave && packed.bytes.equals(seen)) return undefined;
     const ref = packed.passing.find((key) => this.#oldRefs?.has(key) !== true);
     if (ref !== undefined) throw passingRef(packed.value, 'state', ref);
     const lacked = addedNaN(this.#codec, seen, packed.bytes);
     if (lacked !== undefined) throw this.#isNew ? fieldWithoutFirstValue(lacked) : lackedField(lacked);
     this.#now = { bytes: packed.bytes, seen: packed.bytes, checkpoint: this.#checkpoint(state, packed) };
     return changeBetween(bytes, packed.bytes);
+  }
+
+  /** To compare costs far less than to pack. `snapshot` may read more than the checkpoint has. */
+  #isUntouched(state: unknown): boolean {
+    return this.#options.snapshot === undefined && orUndefined(() => this.#now.checkpoint?.isCurrent(state)) === true;
   }
 
   /** The changes so far have left for the log. */
@@ -133,12 +140,15 @@ export class StoredState {
   pack(state: unknown): Packed {
     const { snapshot, version } = this.#options;
     const value = snapshot === undefined ? state : snapshot(state);
-    const { packed, passing } = packWithRefs(this.#codec, value, 'state');
+    const plain = this.#codec.large().packPlain(value);
+    const { packed, passing } = plain ? { packed: plain, passing: [] } : packWithRefs(this.#codec, value, 'state');
     const { links, objects } = survey(value);
     const whole = withLinks(withVersion(packed, version), links);
     // The codec may return a part of a buffer that it shares.
-    if (whole.length <= maxListBytes) return { bytes: Buffer.from(whole), value, objects, passing };
-    const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${whole.length}. Divide it among several actors, or record events.`;
+    const bytes = Buffer.from(whole);
+    largeMemory.release(packed);
+    if (bytes.length <= maxListBytes) return { bytes, value, objects, passing };
+    const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${bytes.length}. Divide it among several actors, or record events.`;
     throw new ClusterError('not_serializable', text, { detail: 'state' });
   }
 
