@@ -99,6 +99,8 @@ export class Coordinator {
   readonly #holds: Set<() => void> = new Set();
   readonly #owner: CoordinatorOwner;
   readonly #keyring: Keyring;
+  /** By secret. To derive one takes longer than all else that a page token needs. */
+  #pageKeys: Map<string | Uint8Array, Buffer> = new Map();
   readonly #objects: ClusterObjects;
   readonly #soleRefs: FinalizedRefs;
   /** Listeners run in the context of the caller of `connect`. */
@@ -180,7 +182,11 @@ export class Coordinator {
   pageKeys(): Buffer[] {
     const lasting = this.nodeOwner.pageSecret?.();
     const secrets = lasting === undefined ? this.#keyring.all : [lasting, ...this.#keyring.all];
-    return secrets.map((secret) => Buffer.from(hkdfSync('sha256', secret, '', 'muster page token', 64)));
+    const known = this.#pageKeys;
+    const derive = (secret: string | Uint8Array): Buffer =>
+      Buffer.from(hkdfSync('sha256', secret, '', 'muster page token', 64));
+    this.#pageKeys = new Map(secrets.map((secret) => [secret, known.get(secret) ?? derive(secret)]));
+    return [...this.#pageKeys.values()];
   }
 
   get awaitsPageKey(): boolean {

@@ -1,5 +1,5 @@
 import type { Message } from '@muster/rexi';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
 import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
@@ -74,6 +74,14 @@ it('A blocked executor with other jobs gets 5 s after a caller has cancelled', a
   expect(exits(b)).toEqual([]);
   await b.clock.pass(10);
   expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
+});
+
+it('Jobs that are cancelled together share one measurement of their executor', async () => {
+  const b = await beside('waits', 'long');
+  const usage = vi.fn(() => ({ cpu: 0 }));
+  Object.assign(b.executors.executors[0] ?? {}, { usage });
+  await b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace: 250, counters: [1, 2, 3] });
+  expect(usage).toHaveBeenCalledOnce();
 });
 
 describe('An executor that gets a fiftieth of a processor', () => {

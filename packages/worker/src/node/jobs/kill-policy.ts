@@ -18,6 +18,9 @@ export const lingerTime = 5_000;
  */
 const busyPart = 0.8;
 
+/** Jobs that are asked to end within so many ms share a measurement. One for each would cost more than a short stream. */
+const sharedMs = 10;
+
 /** Number of grace periods for an executor that sleeps without an answer, as in a synchronous call. */
 const maxGraces = 4;
 
@@ -59,6 +62,7 @@ export class KillPolicy {
   readonly #mustEnd: WeakSet<Job> = new WeakSet();
   /** Jobs that end for no other reason than their caller's wish. */
   readonly #cancelled: WeakSet<Job> = new WeakSet();
+  readonly #baselines: WeakMap<Executor, { readonly at: number; readonly cpu: number | undefined }> = new WeakMap();
 
   constructor(jobs: JobsContext) {
     this.#jobs = jobs;
@@ -69,7 +73,7 @@ export class KillPolicy {
     const { clock, constants, table } = this.#jobs;
     const { killGrace } = constants;
     const asked = clock.now();
-    const isBlocked = blockWatch(executor, killGrace);
+    const isBlocked = blockWatch(executor, killGrace, this.#baselineOf(executor));
     let { steps } = executor;
     if (surely) this.#mustEnd.add(job);
     if (isCancelled === true) this.#cancelled.add(job);
@@ -97,6 +101,15 @@ export class KillPolicy {
       !table.hasNeighbours(job) || (this.#mustEnd.has(job) && job.kind.host?.killsProcess(job, 'grace') === true);
     if (executor.awaitsExit === true) this.#flushBy(asked + ms, flushTime(ms), job, isLast);
     executor.abort(job.task.id, reason);
+  }
+
+  #baselineOf(executor: Executor): number | undefined {
+    const now = this.#jobs.clock.now();
+    const known = this.#baselines.get(executor);
+    if (known !== undefined && now - known.at < sharedMs) return known.cpu;
+    const cpu = baseline(executor.usage());
+    this.#baselines.set(executor, { at: now, cpu });
+    return cpu;
   }
 
   /** A job that was asked before is ended again, perhaps more strictly. `isCancelled`: by its caller again. */
@@ -189,9 +202,13 @@ function baseline(usage: Usage | undefined): number | undefined {
 }
 
 /** Returns a function that is called after each grace period, and says whether the executor is blocked. */
-export function blockWatch(executor: Executor, killGrace: number): () => boolean {
+export function blockWatch(
+  executor: Executor,
+  killGrace: number,
+  cpu: number | undefined = baseline(executor.usage()),
+): () => boolean {
   const busySeconds = (busyPart * killGrace) / 1_000;
-  let last = { steps: executor.steps, cpu: baseline(executor.usage()), graces: 0 };
+  let last = { steps: executor.steps, cpu, graces: 0 };
   return () => {
     const usage = executor.usage();
     if (executor.steps !== last.steps) {
