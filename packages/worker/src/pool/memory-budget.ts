@@ -16,9 +16,10 @@ export interface Memory {
 
 /**
  * The parts of the limit that the pool may fill. `normal` leaves space for running jobs to grow; `full` is for requests
- * that cannot wait for long. Generators could share instead, and leave the rest to calls.
+ * that cannot wait for long. Generators could share instead, and leave the rest to calls. Below `ample`, an older
+ * measurement will do.
  */
-const marks = { generators: 0.5, normal: 0.75, full: 0.9 };
+const marks = { ample: 0.4, generators: 0.5, normal: 0.75, full: 0.9 };
 
 /** A job's size decays by this factor with the next measurement, which may fall between its peaks. */
 const fading = 0.9;
@@ -26,8 +27,13 @@ const fading = 0.9;
 /** For how many ms a measurement may forbid a start, and allow one. */
 const holdsMs = { forbids: 500, allows: 50 };
 
+/** A measurement blocks the node, the longer the more processes it has. So it holds for this many times its duration, up to `forbids`. */
+const restFactor = 20;
+
 interface Reading {
   readonly at: number;
+  /** For how many ms it may allow a start. */
+  readonly allowsMs: number;
   readonly used: number;
   /** By how much running jobs may still grow. */
   readonly growth: number;
@@ -64,7 +70,7 @@ export class MemoryBudget {
   freeCapacity(names: readonly string[], isUrgent: boolean): number {
     const known = this.#reading;
     const age = this.#clock.now() - (known?.at ?? -Infinity);
-    if (known === undefined || age >= (this.#capacityBy(known, names, isUrgent) > 0 ? holdsMs.allows : holdsMs.forbids))
+    if (known === undefined || age >= (this.#capacityBy(known, names, isUrgent) > 0 ? known.allowsMs : holdsMs.forbids))
       this.#reading = this.#read() ?? known;
     return this.#reading === undefined ? Infinity : this.#capacityBy(this.#reading, names, isUrgent);
   }
@@ -114,6 +120,7 @@ export class MemoryBudget {
   }
 
   #read(): Reading | undefined {
+    const began = this.#clock.now();
     const used = this.#memory.used();
     if (used === undefined) return undefined;
     for (const [name, size] of this.#sizes) this.#sizes.set(name, fading * size);
@@ -130,6 +137,9 @@ export class MemoryBudget {
     const growth = ofJobs.reduce((sum, { job, size }) => sum + (this.#sizes.get(job) ?? size) - size, 0);
     const starting = [...this.#entries].filter(({ state }) => state.is === 'starting').length;
     const largest = Math.max(0, ...this.#sizes.values());
-    return { at: this.#clock.now(), used, growth, largest, entries: this.#entries.size - starting };
+    const at = this.#clock.now();
+    const isAmple = used + growth + largest < marks.ample * this.#memory.limit;
+    const allowsMs = Math.max(holdsMs.allows, isAmple ? Math.min(restFactor * (at - began), holdsMs.forbids) : 0);
+    return { at, allowsMs, used, growth, largest, entries: this.#entries.size - starting };
   }
 }
