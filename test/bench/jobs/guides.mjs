@@ -59,7 +59,7 @@ export const account = actor({
     },
     async read(state, /** @type {number} */ size) {
       if (state.rows.length === 0) state.rows = rowsOf(size);
-      return state.rows;
+      return state.rows.at(-1);
     },
     remind: async (_state, _args, ctx) => ctx.remind('unpaid', 3_600_000),
   },

@@ -53,7 +53,9 @@ function actors(cluster) {
   return {
     'actor/replace': (rows, key) => cluster.actor('account', key).call('replace', rows),
     'actor/edit': (rows, key) => cluster.actor('account', key).call('edit', rows.length),
-    'actor/read': (rows, key) => cluster.actor('account', key).call('read', rows.length),
+    async 'actor/read'(rows, key) {
+      await cluster.actor('account', key).call('read', rows.length);
+    },
     'actor/remind': (_rows, key) => cluster.actor('account', key).call('remind'),
     'actor/create': (rows) => cluster.actor('account', randomUUID()).call('replace', rows),
     async 'actor/publish'(rows, key) {

@@ -53,7 +53,7 @@ async function tinypool() {
   );
 }
 
-/** One statement for each call. @param {{ url: string }} options */
+/** One statement for each call. `edit` and `read` use a small part of a state, which a database need not read whole. @param {{ url: string }} options */
 async function postgres({ url }) {
   const pool = new pg.Pool({ connectionString: url });
   await pool.query('create table accounts (key text primary key, count int default 0, rows json)');
@@ -67,7 +67,7 @@ async function postgres({ url }) {
     async (/** @type {Rows} */ rows, /** @type {string} */ key) => {
       if (!known.has(key)) await insert(rows, key);
       known.add(key);
-      return (await pool.query(text, [key, ...more(rows)])).rows[0]?.rows;
+      await pool.query(text, [key, ...more(rows)]);
     };
   const count = statement('update accounts set count = count + 1 where key = $1');
   const replace = 'update accounts set count = count + 1, rows = $2 where key = $1';
@@ -75,7 +75,7 @@ async function postgres({ url }) {
     {
       'actor/replace': statement(replace, (rows) => [JSON.stringify(rows)]),
       'actor/edit': count,
-      'actor/read': statement('select rows from accounts where key = $1'),
+      'actor/read': statement('select count from accounts where key = $1'),
       'actor/remind': count,
       'actor/create': (rows) => insert(rows, randomUUID()),
     },
