@@ -77,7 +77,7 @@ export class MemoryBudget {
 
   /** Whether generators may have a further executor, beside the largest job of a call. */
   get hasRoomForGenerators(): boolean {
-    if (this.#clock.now() - (this.#reading?.at ?? -Infinity) >= holdsMs.allows)
+    if (this.#clock.now() - (this.#reading?.at ?? -Infinity) >= (this.#reading?.allowsMs ?? 0))
       this.#reading = this.#read() ?? this.#reading;
     if (this.#reading === undefined) return true;
     const { used, growth, largest } = this.#reading;
