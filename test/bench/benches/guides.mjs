@@ -80,7 +80,7 @@ export async function run({ rounds, quick }) {
       }),
     ];
     for (const [at, { label, ...order }] of orders.entries()) {
-      const warmUp = at === 0 ? 12 : 2;
+      const warmUp = at === 0 ? 20 : 2;
       const wanted = [/** @type {const} */ ({ name: label, figure: 'rate', unit: 'calls/s', better: 'higher' })];
       const timed = { ...order, ms: quick ? 150 : 600 };
       results.push(...(await compare({ label, sides: sides.map((side) => [side, timed]), wanted, rounds, warmUp })));
