@@ -115,6 +115,7 @@ function renamed(name: ParentName, from: string, to: string): ParentName {
 }
 
 function digestOf(names: readonly unknown[], value: Uint8Array | string = ''): string {
+  // oxlint-disable-next-line no-restricted-globals -- every executor loads this file, and few need a hash
   const hash = process.getBuiltinModule('node:crypto').createHash('sha256');
   return hash.update(JSON.stringify(names)).update(value).digest('hex').slice(0, idLength);
 }

@@ -441,7 +441,7 @@ export class RunnerCore {
     let bytes = 0;
     for (const fence of now >= this.#progressAt ? this.#reporting : []) {
       if (bytes >= messageBytes) break;
-      const report = (this.#held.get(fence)?.report as AttemptReport).unconfirmed;
+      const report = (this.#reportOf(fence) as AttemptReport).unconfirmed;
       this.#reporting.delete(fence);
       this.#progressAt = now + progressMs;
       bytes += sizeOfReport(report);
