@@ -54,6 +54,7 @@ const entries = {
   start: [local],
   store: [none, [connect, '/ref/', '/by-key']],
   stream: [none, [connect, '/dispatch', '/by-reference']],
+  uploads: [start],
 };
 
 function entryOf(name) {
