@@ -1,5 +1,6 @@
 import { ClusterError, shown } from '@muster/base';
 import { finished, Readable } from 'node:stream';
+// oxlint-disable-next-line no-restricted-imports -- the streams of Node take their turns in the real event loop
 import { setImmediate } from 'node:timers/promises';
 import { types } from 'node:util';
 import { flowWindow } from './inflow.ts';

@@ -133,8 +133,8 @@ export function withInflows<T>(found: Inflow[], run: () => T): T {
 /** Undefined: the fields are invalid. */
 export function reviveBlob({ bytes, type, name, lastModified }: Record<string, unknown>): Blob | undefined {
   if (!(bytes instanceof Uint8Array) || typeof type !== 'string') return undefined;
-  if (typeof name !== 'string') return new Blob([bytes as Uint8Array<ArrayBuffer>], { type });
-  return new File([bytes as Uint8Array<ArrayBuffer>], name, { type, lastModified: Number(lastModified) });
+  if (typeof name !== 'string') return new Blob([bytes], { type });
+  return new File([bytes], name, { type, lastModified: Number(lastModified) });
 }
 
 /** Undefined: the fields are invalid. */
