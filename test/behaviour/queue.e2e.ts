@@ -92,7 +92,7 @@ describe('A queued job', () => {
 });
 
 describe('Large arguments and results', () => {
-  it('are in the memory of a queue without a store, until their job is removed', async () => {
+  it('are in the log of a queue without a store, until their job is removed', async () => {
     const text = 'ab'.repeat(2_000_000);
     const { id } = await work.add('twice', text);
     expect((await work.result(id)) === text + text).toBe(true);

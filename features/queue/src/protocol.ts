@@ -410,7 +410,11 @@ export interface Handlers {
   add(message: AddMessage): AddAnswer;
   ask(question: Question): unknown;
   watch(message: WatchMessage): PackedInfo | Refusal | undefined;
-  value(message: { readonly id: string; readonly of: 'args' | 'result' }): Uint8Array | Refusal;
+  value(message: {
+    readonly id: string;
+    readonly of: 'args' | 'result';
+    readonly takesBlobs?: true;
+  }): Uint8Array | Refusal;
   end(ended: Ended): void;
   [workHandler](message: WorkMessage): WorkAnswer;
 }

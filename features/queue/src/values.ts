@@ -1,6 +1,6 @@
 // Serializes the values of queued jobs. Rejects references to objects that would not live as long as the job.
-import { ClusterError } from '@muster/base';
-import { ValueCodec, withConversion } from '@muster/rexi';
+import { ClusterError, orUndefined } from '@muster/base';
+import { Attachments, hasAttachments, ValueCodec, withAttachments, withConversion } from '@muster/rexi';
 import { isHoldToken, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
 import { inlineBytes, maxValueBytes, type FailedJob } from './protocol.ts';
 
@@ -12,6 +12,26 @@ let codec: ValueCodec | undefined;
  */
 export function packValue(value: unknown, root: string): Uint8Array {
   return withConversion(true, () => (codec ??= lastingCodec()).pack(value, root));
+}
+
+/**
+ * Packs the arguments of a job. If they have blobs or streams, it resolves when their bytes are a part of the packed value.
+ * @throws ClusterError `not_serializable`, also for a stream that breaks or is too long
+ */
+export function packArgs(args: unknown): Uint8Array | Promise<Uint8Array> {
+  // Release 0.6 reads this form.
+  return orUndefined(() => packValue(args, 'args')) ?? packWhole(() => packValue(args, 'args'), maxValueBytes);
+}
+
+async function packWhole(pack: () => Uint8Array, maxBytes: number): Promise<Uint8Array> {
+  const attachments = new Attachments('whole');
+  return attachments.fill(withAttachments(attachments, pack), maxBytes);
+}
+
+/** Like `packFailure`, for arguments that may have blobs or streams. */
+export async function packWholeFailure(failure: Omit<FailedJob, 'args'>, args: Uint8Array): Promise<Uint8Array> {
+  const pack = (): Uint8Array => packFailure(failure, args);
+  return hasAttachments(args) ? packWhole(pack, maxValueBytes + inlineBytes) : pack();
 }
 
 /** Builds the packed argument of a job that `onFailed` names. References in `args` pass through unresolved. */

@@ -2,7 +2,7 @@
 // no node has.
 import type { LoggedValues } from '@muster/actor/builtin';
 import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
-import { temporaryMark } from '@muster/rexi';
+import { hasAttachments, temporaryMark } from '@muster/rexi';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openRows } from '../inbox/prepare.ts';
@@ -23,7 +23,7 @@ import { QueueOwner, type InboxJob } from '../state/queue-owner.ts';
 import type { Fact } from '../state/facts.ts';
 import type { Settings } from '../state/settings.ts';
 import type { Table } from '../state/table.ts';
-import { packFailure } from '../values.ts';
+import { packWholeFailure } from '../values.ts';
 import type { QueueOptions } from './declaration.ts';
 import { QueueMetrics } from './metrics.ts';
 import { Handover } from './handover.ts';
@@ -173,8 +173,10 @@ export class QueueActivation {
 
   /** Saves the runner a message for each job whose arguments are small, but only in the log. */
   async #withSmallArgs(start: Start): Promise<Start> {
-    const kept = this.#table.find(start.id)?.args;
-    const args = typeof kept === 'object' && kept.length <= inlineBytes ? await this.#values.read(kept) : undefined;
+    const { id } = start;
+    const kept = this.#table.find(id)?.args;
+    const args =
+      typeof kept === 'object' && kept.length <= inlineBytes ? await this.value({ id, of: 'args' }) : undefined;
     return args instanceof Uint8Array ? { ...start, args } : start;
   }
 
@@ -201,13 +203,17 @@ export class QueueActivation {
     );
   }
 
-  async value({ id, of }: Parameters<Handlers['value']>[0]): Promise<Uint8Array | Refusal> {
+  async value({ id, of, takesBlobs }: Parameters<Handlers['value']>[0]): Promise<Uint8Array | Refusal> {
     const job = this.#table.find(id);
     const value = of === 'args' ? job?.args : job?.history?.result;
     if (value === undefined) return { refused: 'not_found', detail: 'it has just been removed' };
     const bytes = await this.#values.read(value);
     const failure = of === 'args' ? job?.retrying?.failure : undefined;
-    return failure === undefined || 'refused' in bytes ? bytes : packFailure(failure, bytes);
+    if ('refused' in bytes) return bytes;
+    // A runner of 0.6 answers this refusal with a delay, after which another node can take the job.
+    if (hasAttachments(bytes) && takesBlobs !== true)
+      return { refused: 'storage', detail: 'the arguments have a blob or stream, which needs a version after 0.6' };
+    return failure === undefined ? bytes : packWholeFailure(failure, bytes);
   }
 
   async close(): Promise<void> {

@@ -4,7 +4,7 @@ import { messageBytes, type GiveAnswer, type GiveQuestion, type WorkMessage } fr
 import { isTimed, type Job } from '../state/job.ts';
 import type { InboxJob, QueueOwner } from '../state/queue-owner.ts';
 import type { Table } from '../state/table.ts';
-import { packFailure, packValue } from '../values.ts';
+import { packWholeFailure, packValue } from '../values.ts';
 import type { LargeValues } from './large-values.ts';
 
 const maxJobs = 500;
@@ -67,7 +67,7 @@ export class Handover {
     return {
       id,
       job: name,
-      args: failure === undefined ? args : packFailure(failure, args),
+      args: failure === undefined ? args : await packWholeFailure(failure, args),
       key,
       priority,
       retrying: retrying && options,

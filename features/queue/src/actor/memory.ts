@@ -24,7 +24,9 @@ export function unload(table: Table, facts: readonly Fact[], logged: LoggedValue
     const value = valueIn(fact);
     if (!isLarge(value)) continue;
     const job = table.find(fact[1] as string);
-    if (job !== undefined && fact === lastAdds.get(job.id)) job.args = logged.locate(value) ?? job.args;
+    // A job with `failure` shares the arguments of another.
+    if (job !== undefined && fact === lastAdds.get(job.id) && job.retrying?.failure === undefined)
+      job.args = logged.locate(value) ?? job.args;
     if (fact[0] === 'end' && job?.history?.result !== undefined)
       job.history.result = logged.locate(value) ?? job.history.result;
   }

@@ -51,7 +51,7 @@ import type {
   QueueStats,
 } from '../protocol.ts';
 import { checkedName, specOf, type ScheduleOptions } from '../schedule-options.ts';
-import { packValue } from '../values.ts';
+import { packArgs } from '../values.ts';
 import type { Bounds, Link } from './link.ts';
 import type { Parent } from './parent.ts';
 import { Sender } from './sender.ts';
@@ -133,7 +133,7 @@ export interface JobInfo extends JobSummary {
 /** One job of the module, as in `queue.jobs.NAME`. */
 export interface QueuedJob<Args = unknown, Result = unknown> {
   /**
-   * Adds the job. When this resolves, the queue's log has it.
+   * Adds the job. When this resolves, the queue's log has it, with the bytes of its blobs and streams: at most 16 MB together.
    * @example
    * const { id } = await queue.jobs.thumbnail.add({ file }, { key: customer, attempts: 5 });
    * @throws QueueError `full`, `unknown_job`, `id_taken`, `unavailable`; ClusterError `bad_options`, `not_serializable`
@@ -199,7 +199,12 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   /** Adds a job by its name. `queue.jobs.thumbnail.add(…)` does the same, with types. */
   async add(job: string, args?: unknown, options: AddOptions = {}): Promise<Added> {
-    const made = this.#newJob(job, args, options);
+    const fields = this.#fieldsOf(job, options);
+    const packed = packArgs(args);
+    // Without a stream, nothing is awaited, so jobs are sent in the order of the calls.
+    const own = { ...fields, args: packed instanceof Promise ? await packed : packed };
+    // A transaction decides for itself whether its job exists.
+    const made = this.#parent === undefined || options.transaction ? own : this.#parent.childOf(this.name, own);
     const parent = activeContext();
     const carrier = parent ? undefined : this.#link.host.carrier?.();
     const instead = await (parent
@@ -231,7 +236,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     }
   }
 
-  #newJob(job: string, args: unknown, options: AddOptions): NewJob {
+  #fieldsOf(job: string, options: AddOptions): Omit<NewJob, 'args'> {
     if (!aName.holds(job)) throw new ClusterError('bad_options', `The name of a job is a string; got ${shown(job)}.`);
     checkOptions(options, addRules, { of: 'add' });
     const [delay, at] = [options.delay && Math.max(0, options.delay), options.at];
@@ -243,9 +248,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
         'In a transaction, add cannot check an id. Use unique, or store the id that add returns.',
       );
     const ids = id === undefined ? { id: this.#sender.newId() } : { id: String(id), isOwnId: true as const };
-    const made = { ...ids, job, args: packValue(args, 'args'), delay, at: at?.getTime(), ...fields };
-    // A transaction decides for itself whether its job exists.
-    return this.#parent === undefined || transaction ? made : this.#parent.childOf(this.name, made);
+    return { ...ids, job, delay, at: at?.getTime(), ...fields };
   }
 
   /** The job with its state, progress, attempts and result. Undefined: it was never added, or has been removed. */
@@ -503,7 +506,9 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   async #value(id: string, of: 'args' | 'result', packed: Uint8Array | true | undefined): Promise<unknown> {
     if (packed === undefined) return undefined;
-    return this.#link.host.unpack(packed === true ? await this.#link.send('value', { id, of }, { id }) : packed);
+    return this.#link.host.unpack(
+      packed === true ? await this.#link.send('value', { id, of, takesBlobs: true }, { id }) : packed,
+    );
   }
 }
 

@@ -1,4 +1,5 @@
 // Batches the jobs that a queue handle adds into messages, and gives each job its id.
+import { hasAttachments } from '@muster/rexi';
 import { QueueError } from '../errors.ts';
 import { messageBytes, type AddAnswer, type NewJob } from '../protocol.ts';
 import { refused, type Link } from './link.ts';
@@ -120,7 +121,8 @@ export class Sender {
   }
 }
 
-function optionAfter06({ isOwnId, retrying }: NewJob): string | undefined {
+function optionAfter06({ isOwnId, retrying, args }: NewJob): string | undefined {
+  if (typeof args !== 'string' && hasAttachments(args)) return 'a blob or stream in the arguments';
   if (isOwnId) return 'the option id';
   return retrying?.onFailed === undefined ? undefined : 'the option onFailed';
 }

@@ -187,7 +187,9 @@ export class Runner {
     const { id, fence } = start;
     const waiting = { kill: () => this.#ended(fence, { is: 'refused', ms: 0 }), abandon: () => undefined };
     this.#attempts.set(fence, waiting);
-    const args = await this.#port.call('value', { id, of: 'args' }, transferMs).catch(() => undefined);
+    const args = await this.#port
+      .call('value', { id, of: 'args', takesBlobs: true }, transferMs)
+      .catch(() => undefined);
     this.#step(); // The lease may have ended while this process stood still.
     if (this.#attempts.get(fence) !== waiting || this.#isStopped) return;
     if (args instanceof Uint8Array) return this.#run(start, args);

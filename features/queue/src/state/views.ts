@@ -1,4 +1,5 @@
 // Builds the summaries, details and pages that clients get of a queue's jobs. Nothing here changes the table.
+import { hasAttachments } from '@muster/rexi';
 import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { FinishedAnswer, JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
 import { isDelayed, isStored, type Job, type Kept } from './job.ts';
@@ -6,7 +7,10 @@ import type { Table } from './table.ts';
 
 /** A small value itself. `true`: it is fetched by a message of its own. */
 export function inline(value: Kept): Uint8Array | true {
-  return typeof value !== 'string' || isStored(value) || value.length > inlineBytes || Buffer.from(value, 'latin1');
+  if (typeof value !== 'string' || isStored(value) || value.length > inlineBytes) return true;
+  const bytes = Buffer.from(value, 'latin1');
+  // That message says whether its sender can read blobs and streams.
+  return hasAttachments(bytes) || bytes;
 }
 
 export function stateOf(job: Job, now: number): JobState {

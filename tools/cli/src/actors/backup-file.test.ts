@@ -20,7 +20,7 @@ async function* given(all: readonly ActorLog[], error?: Error): AsyncGenerator<A
 
 async function read(path: string): Promise<ActorLog[]> {
   const all: ActorLog[] = [];
-  for await (const log of readBackup(path)) all.push(log);
+  for await (const log of readBackup(path)) all.push({ ...log, entries: [...log.entries] });
   return all;
 }
 
@@ -28,6 +28,13 @@ it.each([[logs], [[]]])('A backup gives back its logs, and only its owner can re
   const path = join(dir, 'whole');
   expect(await writeBackup(path, given(all))).toBe(all.length);
   expect([await read(path), statSync(path).mode & 0o777]).toEqual([all, 0o600]);
+});
+
+it('A log that is too large for memory comes back whole, and leaves nothing in the next one', async () => {
+  const entries = Array.from({ length: 70 }, (_, n) => Buffer.alloc(250_000 + n, n));
+  const all = [{ actor: 'uploads/queue', entries }, ...logs];
+  await writeBackup(join(dir, 'large'), given(all));
+  expect(await read(join(dir, 'large'))).toEqual(all);
 });
 
 it('A backup that lacks a line or its end is refused', async () => {

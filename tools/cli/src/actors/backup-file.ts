@@ -12,11 +12,13 @@ import { createHash } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { isPipe, os } from '@muster/base/os';
+import { Spool } from './spool.ts';
 
 export interface ActorLog {
   /** `kind/key`. */
   readonly actor: string;
-  readonly entries: Uint8Array[];
+  /** Valid until the next log is asked for. */
+  readonly entries: Iterable<Uint8Array>;
 }
 
 const [format, version] = ['muster actors', 1];
@@ -73,18 +75,21 @@ export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
   const damaged = badUsage(`${path} is cut off or damaged. Use another backup.`);
   if ((await file.stat()).isDirectory()) throw badUsage(`${path} is a directory, not a file of muster actors export.`);
   const hash = createHash('sha256');
-  let [log, state]: [ActorLog | undefined, 'new' | 'open' | 'whole'] = [undefined, 'new'];
+  using entries = new Spool();
+  let log: ActorLog | undefined;
+  let state: 'new' | 'open' | 'whole' = 'new';
   for await (const line of linesOf(file.createReadStream({ autoClose: false, encoding: 'utf8' }))) {
     const value = orUndefined((): unknown => JSON.parse(line));
     if (state === 'new') checkHead(path, value);
     else if (state === 'whole') throw damaged;
-    else if (typeof value === 'string' && log !== undefined) log.entries.push(Buffer.from(value, 'base64'));
+    else if (typeof value === 'string' && log !== undefined) entries.push(Buffer.from(value, 'base64'));
     else {
       const { actor, sha256 } = Object(value) as { readonly actor?: unknown; readonly sha256?: unknown };
       const isActor = typeof actor === 'string' && actor.indexOf('/') > 0;
       if (!isActor && sha256 !== hash.copy().digest('hex')) throw damaged;
       if (log !== undefined) yield log;
-      if (isActor) log = { actor, entries: [] };
+      entries.clear();
+      if (isActor) log = { actor, entries };
       else state = 'whole';
     }
     if (state === 'new') state = 'open';

@@ -19,6 +19,7 @@ import { ofNodes, type Action, type Arguments } from './action.ts';
 import type { ActorLog } from './backup-file.ts';
 import { readBackup, writeBackup } from './backup-file.ts';
 import { openStore, shownStore } from './move.ts';
+import { Spool } from './spool.ts';
 
 /** A running cluster, or a log store. */
 interface Source {
@@ -26,8 +27,8 @@ interface Source {
   names(kind?: string): AsyncIterable<string>;
   /** The snapshots of plain actors, which only a store can list. */
   snapshots?(): Promise<string[]>;
-  /** Empty: the actor has no state. */
-  read(actor: string): Promise<Uint8Array[]>;
+  /** Adds no entries if the actor has no state. */
+  copy(actor: string, to: Spool): Promise<void>;
 }
 
 const ofSources = [...ofNodes, 'logs'];
@@ -58,7 +59,8 @@ export const show: Action = {
     return withSource(args, async (source) => {
       const { explain } = await import('@muster/actor/archive');
       const whole = { depth: null, breakLength: Infinity, compact: true, maxArrayLength: null, maxStringLength: null };
-      for (const line of explain(await existing(source, actor)))
+      using entries = await existing(source, actor);
+      for (const line of explain(entries))
         terminal.out(`${line.is}${'value' in line ? ` ${printable(inspect(line.value, whole))}` : ''}\n`);
     });
   },
@@ -72,12 +74,14 @@ export const failed: Action = {
     withSource(args, async (source) => {
       const { explain } = await import('@muster/actor/archive');
       const all: FailedMessage[] = [];
-      for await (const actor of namesOf(source, args.words, terminal))
-        for (const { is, value } of explain(await source.read(actor))) {
+      for await (const actor of namesOf(source, args.words, terminal)) {
+        using entries = await read(source, actor);
+        for (const { is, value } of explain(entries)) {
           if (is !== 'failed') continue;
           const { message: _, ...facts } = value as FailedMessage & { readonly message: unknown };
           all.push({ ...facts, ...partsOf(actor) });
         }
+      }
       const lines = table<FailedMessage>(
         [
           { head: 'ACTOR', of: ({ kind, key }) => printable(`${kind}/${key}`) },
@@ -175,7 +179,7 @@ export const exportLogs: Action = {
 async function* logsOf(source: Source, chosen: readonly string[], terminal: Terminal): AsyncGenerator<ActorLog> {
   for (const actor of chosen.length > 0 ? [] : ((await source.snapshots?.()) ?? [])) {
     throwIfEnded(terminal);
-    const entries = await source.read(actor);
+    using entries = await read(source, actor);
     if (entries.length > 0) yield { actor, entries };
   }
   const done = new Set<string>();
@@ -183,7 +187,7 @@ async function* logsOf(source: Source, chosen: readonly string[], terminal: Term
   for (let lists = 1, made = 0; made < lists; made += 1)
     for await (const actor of namesOf(source, chosen, terminal)) {
       if (done.has(actor)) continue;
-      const entries = await (chosen.includes(actor) ? existing(source, actor) : source.read(actor));
+      using entries = await (chosen.includes(actor) ? existing : read)(source, actor);
       if (entries.length === 0) lists = 2;
       else {
         done.add(actor);
@@ -228,7 +232,8 @@ export const importLogs: Action = {
     const hash = createHash('sha256');
     for await (const { actor, entries } of readBackup(path)) {
       for (const name of [actor, partsOf(actor).kind]) missing.delete(name);
-      for (const part of [actor, ...entries]) hash.update(part);
+      hash.update(actor);
+      for (const entry of entries) hash.update(entry);
     }
     if (missing.size > 0) throw badUsage(`${path} has no ${[...missing].join(', ')}.`);
     return withStore(args, 'write', async (stored) => {
@@ -256,18 +261,27 @@ export const importLogs: Action = {
  * if it has another one
  */
 async function isAlreadyStored(stored: StoredActors, { actor, entries }: ActorLog): Promise<boolean> {
-  const there = await stored.read(actor);
+  using there = await read(stored, actor);
   if (there.length === 0) return false;
-  const isSame =
-    there.length === entries.length &&
-    entries.every((entry, at) => Buffer.compare(entry, there[at] as Uint8Array) === 0);
-  if (isSame) return true;
+  if (digestOf(there) === digestOf(entries)) return true;
   const text = `The store has another log of actor ${printable(actor)}. Nothing was imported. Delete that actor, name only the others, or use an empty store.`;
   throw new ClusterError('unavailable', text);
 }
 
-async function existing(source: Source, actor: string): Promise<Uint8Array[]> {
-  const entries = await source.read(actor);
+function digestOf(entries: Iterable<Uint8Array>): string {
+  const hash = createHash('sha256');
+  for (const entry of entries) hash.update(`${entry.length} `).update(entry);
+  return hash.digest('hex');
+}
+
+async function read(source: Source, actor: string): Promise<Spool> {
+  const entries = new Spool();
+  await source.copy(actor, entries);
+  return entries;
+}
+
+async function existing(source: Source, actor: string): Promise<Spool> {
+  const entries = await read(source, actor);
   if (entries.length > 0) return entries;
   throw new ClusterError('unavailable', `Actor ${printable(actor)} has recorded nothing, or was deleted.`);
 }
@@ -297,17 +311,17 @@ async function withSource(args: Arguments, work: (source: Source) => Promise<voi
   if ((args.logs === undefined) === (locatedAtAnyCopy(args).nodes === undefined))
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
   if (args.logs !== undefined) return withStore(args, 'read', work);
-  const { entriesOf } = await import('@muster/actor/archive');
+  const { copyEntries } = await import('@muster/actor/archive');
   await using cluster = await clusterOf(args);
   await work({
     async *names(kind) {
       if (kind === undefined) throw badUsage('With --nodes, name the kinds of actors.');
       for await (const key of cluster.actorKeys(kind)) yield `${kind}/${key}`;
     },
-    read(actor) {
+    copy(actor, to) {
       const { kind, key } = partsOf(actor);
       const handle = cluster.actor(kind, key);
-      return entriesOf((after) => handle.call('$read', { after }) as never);
+      return copyEntries((after) => handle.call('$read', { after }) as never, to);
     },
   });
   return 0;

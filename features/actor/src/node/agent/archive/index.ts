@@ -1,5 +1,5 @@
 // Reads and moves the stored state of actors while no node runs them.
-export { entriesOf, explain, StoredActors } from './log-archive.ts';
+export { copyEntries, entriesOf, explain, StoredActors } from './log-archive.ts';
 export { moveLogs } from './move-logs.ts';
 export { moveSnapshots } from './stored-snapshots.ts';
 export { expectMoved } from './unmoved-folder.ts';

@@ -9,7 +9,7 @@ import { isFirstState, readStored } from '../journal/state-version.ts';
 import { applyChange, isChange } from '../journal/state-change.ts';
 import { blankEndOf } from '../journal/empty-log-sweeper.ts';
 import { LogHandover } from '../placement/log-handover.ts';
-import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
+import { entryKinds } from '../journal/journal-entry.ts';
 import { identityOf, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
@@ -26,26 +26,49 @@ type ReadPart = (after: number) => ReturnType<LogHandover['part']>;
 
 /** How often a log is read again if it was trimmed or removed meanwhile. */
 const maxAttempts = 5;
-/** Entries in one append. */
-const maxEntries = 10_000;
 
-/** The entries of a log as they were at one moment, although its actor may run. Empty: it has no state. */
-export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
+/** Receives the entries of a log. */
+interface Sink {
+  push(entry: Uint8Array): void;
+  /** The entries so far do not count. */
+  clear(): void;
+}
+
+/** Copies the entries of a log as they were at one moment, although its actor may run. None: it has no state. */
+export async function copyEntries(read: ReadPart, sink: Sink): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      const entries: Uint8Array[] = [];
+      sink.clear();
+      let isBlank = true;
       // Read on after the first part: its `isLast` may refer to an end that is older than the part's snapshot.
       for (let after = 0, isOver = false; !isOver;) {
         const { values, last, isLast } = await read(after);
-        for (const value of values) entries.push(value);
-        [isOver, after] = [isLast && (after > 0 || last === 0), last];
+        for (const value of values) {
+          const isDeleted = value[0] === entryKinds.deleted;
+          if (isDeleted) sink.clear();
+          else sink.push(value);
+          isBlank = isDeleted || (isBlank && value[0] === entryKinds.life);
+        }
+        isOver = isLast && (after > 0 || last === 0);
+        after = last;
       }
-      const state = entries.slice(entries.findLastIndex(([kind]) => kind === entryKinds.deleted) + 1);
-      return state.every(([kind]) => kind === entryKinds.life) ? [] : state;
+      if (isBlank) sink.clear();
+      return;
     } catch (error) {
       if (attempt === maxAttempts) throw error;
     }
   }
+}
+
+/** Like `copyEntries`, into memory. */
+export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
+  const entries: Uint8Array[] = [];
+  await copyEntries(read, sinkOf(entries));
+  return entries;
+}
+
+function sinkOf(entries: Uint8Array[]): Sink {
+  return { push: (entry) => entries.push(entry), clear: () => entries.splice(0) };
 }
 
 /** Lists, reads and writes the actors in a log store, for an operator. */
@@ -106,27 +129,26 @@ export class StoredActors {
   }
 
   async read(actor: string): Promise<Uint8Array[]> {
-    if (isSnapshot(actor)) return readSnapshot(this.#store, actor);
-    if ((await this.#logs.holding(actor)) === 'none') return [];
-    return entriesOf((after) => this.#logs.part(actor, after));
+    const entries: Uint8Array[] = [];
+    await this.copy(actor, sinkOf(entries));
+    return entries;
+  }
+
+  /** Like `read`, for a log of any size. */
+  async copy(actor: string, sink: Sink): Promise<void> {
+    if (isSnapshot(actor)) for (const entry of await readSnapshot(this.#store, actor)) sink.push(entry);
+    else if ((await this.#logs.holding(actor)) !== 'none')
+      await copyEntries((after) => this.#logs.part(actor, after), sink);
   }
 
   /**
    * Writes the log of an actor that has no state here. The log is valid once it is complete.
    * @throws ClusterError `unavailable`; LogError
    */
-  async write(actor: string, entries: readonly Uint8Array[]): Promise<void> {
-    if (isSnapshot(actor)) return writeSnapshot(this.#store, actor, entries);
-    const parts: Uint8Array[][] = [];
-    for (let from = 0; from < entries.length;) {
-      let to = from;
-      for (let bytes = 0; to < entries.length && to - from < maxEntries && bytes < pieceBytes; to += 1)
-        bytes += (entries[to] as Uint8Array).length;
-      parts.push(entries.slice(from, to));
-      from = to;
-    }
+  async write(actor: string, entries: Iterable<Uint8Array>): Promise<void> {
+    if (isSnapshot(actor)) return writeSnapshot(this.#store, actor, [...entries]);
     const isFree = (await this.#logs.holding(actor)) === 'none' || (await this.#removeIfBlank(actor));
-    if (isFree && (await this.#logs.restore(actor, parts))) return;
+    if (isFree && (await this.#logs.restore(actor, entries))) return;
     const text = `Actor ${actor} was written to meanwhile. Stop the nodes, and repeat the import; they refuse the store until it has ended.`;
     throw new ClusterError('unavailable', text);
   }
@@ -148,11 +170,12 @@ const codec = new ValueCodec({
 type Line = { readonly is: string; readonly value: unknown };
 
 /** Decodes the entries of a log for display. Pieces are joined. */
-export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly is: string; readonly value?: unknown }> {
+export function* explain(entries: Iterable<Uint8Array>): Generator<{ readonly is: string; readonly value?: unknown }> {
   const outbox = new Outbox();
   let [events, snapshot]: [Uint8Array[], Uint8Array[]] = [[], []];
   // The state of a kind without events. It is unknown until the first snapshot if the log was trimmed.
-  let state: Uint8Array | undefined = entries[0]?.[0] === entryKinds.life ? new Uint8Array(0) : undefined;
+  const [first] = entries;
+  let state: Uint8Array | undefined = first?.[0] === entryKinds.life ? new Uint8Array(0) : undefined;
   /** The changes since the last snapshot began. */
   const early: Uint8Array[] = [];
   const recorded = (is: string, bytes: Uint8Array): Line[] => {
@@ -189,7 +212,7 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
 }
 
 /** The reminders and messages that a log keeps as failed. `entries` begin behind its last deletion. */
-export function failedIn(entries: readonly Uint8Array[]): Failed[] {
+export function failedIn(entries: Iterable<Uint8Array>): Failed[] {
   const pendingWork = new PendingWork();
   for (const entry of entries)
     if (entry[0] === entryKinds.pendingWork) pendingWork.apply(readChange(entry.subarray(1)) as PendingWorkChange);

@@ -55,6 +55,8 @@ export interface JournalOptions extends TakeOptions {
 const maxWaiting = 64 * 1024 * 1024;
 /** Number of pieces per append. */
 const piecesPerAppend = 3;
+/** A page of a replay ends with this many bytes. */
+const pageBytes = 8 * pieceBytes;
 /** Outbox messages per append. At their largest size, they take as many bytes as `piecesPerAppend` pieces. */
 const messagesPerAppend = 12;
 /** The maximum number of attempts to read the owner from a log. */
@@ -230,7 +232,7 @@ export class Journal {
     if (blank !== undefined) return blank;
     const values: Uint8Array[] = [];
     let first = 0;
-    for (let bytes = 0; bytes < pieceBytes && this.#entries !== undefined;) {
+    for (let bytes = 0; bytes < pageBytes && this.#entries !== undefined;) {
       const next = await this.#entries.next().catch(endIfGone);
       if (next.done === true || next.value.position > this.#saved) {
         void this.#entries.return?.();

@@ -8,7 +8,7 @@ import type { Log, LogStore } from '@muster/log';
 import { LogError } from '@muster/log';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes } from '../journal/journal-entry.ts';
-import { withLog } from '../journal/whole-log.ts';
+import { newestOf, withLog } from '../journal/whole-log.ts';
 
 /** A node's relation to a log: it has it, it has begun to hand it over, or it has none. */
 export type Holding = 'here' | 'given' | 'none';
@@ -40,6 +40,21 @@ const imported = (actor: string): string => `/imported/${actor}`;
 const nameless = 'leaving';
 /** With the node's name, the journey on which a node brings its own logs to a new store. No ticket orders it among the others. */
 export const broughtBy = 'brought-by:';
+
+/** Entries in one append of an import. */
+const maxEntries = 10_000;
+
+function* appendsOf(entries: Iterable<Uint8Array>): Generator<Uint8Array[]> {
+  const values: Uint8Array[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    bytes += entry.length;
+    if (values.push(entry) < maxEntries && bytes < pieceBytes) continue;
+    yield values.splice(0);
+    bytes = 0;
+  }
+  if (values.length > 0) yield values;
+}
 
 /**
  * Hands the logs in a node's own store to other nodes, as in a drain, and receives theirs. A log counts as here once it
@@ -174,7 +189,7 @@ export class LogHandover {
   async part(
     actor: string,
     after: number,
-    maxBytes: number = pieceBytes,
+    maxBytes: number = 2 * pieceBytes,
   ): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
     const log = this.#store.open(actor);
     try {
@@ -222,9 +237,11 @@ export class LogHandover {
 
   /** In a shared store, the mark also keeps two nodes from writing one log. False: a better copy is here, or on its way. */
   async #markArrival(actor: string, { journey, part, leftOn, tried = [] }: LogPart): Promise<boolean> {
-    const marks = await this.#textsOf(arriving(actor));
-    if (part > 0 && marks.at(-1) !== `${journey} ${part - 1}`) return false;
-    const other = marks.at(-1)?.replace(/ \d+$/, '') ?? journey;
+    // A large log leaves thousands of marks, so only the last one is read.
+    const { position: marks = 0, value } = (await withLog(this.#store, arriving(actor), newestOf)) ?? {};
+    const mark = value && String(value);
+    if (part > 0 && mark !== `${journey} ${part - 1}`) return false;
+    const other = mark?.replace(/ \d+$/, '') ?? journey;
     if (other !== journey && other.startsWith(broughtBy)) {
       const text = `Node ${other.slice(broughtBy.length)} has begun to bring the log of actor ${actor} to this store, and must finish first.`;
       throw new ClusterError('unavailable', text, { detail: 'log' });
@@ -232,34 +249,42 @@ export class LogHandover {
     if (leftOn && (![journey, ...tried].includes(other) || (await this.replacedBy(actor)).includes(leftOn)))
       return false;
     await withLog(this.#store, arriving(actor), (log) =>
-      log.append([Buffer.from(`${journey} ${part}`)], { after: marks.length }),
+      log.append([Buffer.from(`${journey} ${part}`)], { after: marks }),
     );
-    const hasArrived = marks.length === 0 && (await this.#has(actor)) && !(await this.#has(leaving(actor)));
+    const hasArrived = marks === 0 && (await this.#has(actor)) && !(await this.#has(leaving(actor)));
     if (hasArrived) await this.#store.remove(arriving(actor));
     return !hasArrived;
   }
 
   /**
    * Writes the log of an actor that has none, or half of one. Unlike `take`, it allows for an activation that starts
-   * without asking. False: such an activation has written to the log, which stays as it is.
+   * without asking. False: such an activation has written to the log, which stays as it is. `entries` are read twice.
    */
-  async restore(actor: string, parts: readonly (readonly Uint8Array[])[]): Promise<boolean> {
+  async restore(actor: string, entries: Iterable<Uint8Array>): Promise<boolean> {
     await this.#clear(actor);
-    if (parts.flat().some(([kind]) => kind === entryKinds.pendingWork)) await this.#markDue(actor);
+    let parts = 0;
+    let count = 0;
+    let hasWork = false;
+    for (const values of appendsOf(entries)) {
+      parts += 1;
+      count += values.length;
+      hasWork ||= values.some(([kind]) => kind === entryKinds.pendingWork);
+    }
+    if (hasWork) await this.#markDue(actor);
     // Only the embedded store of a node can have rivals.
-    if (this.#store.names !== undefined) await this.#append(imported(actor), [Buffer.from(`${parts.flat().length}`)]);
-    if (parts.length > 1) await this.#append(arriving(actor), [Buffer.from('import 0')]);
+    if (this.#store.names !== undefined) await this.#append(imported(actor), [Buffer.from(`${count}`)]);
+    if (parts > 1) await this.#append(arriving(actor), [Buffer.from('import 0')]);
     let after = 0;
     try {
       await withLog(this.#store, actor, async (log) => {
-        for (const values of parts) after = await log.append(values, { after });
+        for (const values of appendsOf(entries)) after = await log.append(values, { after });
       });
     } catch (error) {
       if (!(error instanceof LogError) || error.code !== 'conflict') throw error;
       if (after === 0) await this.#store.remove(arriving(actor));
       return false;
     }
-    if (parts.length > 1) await this.#store.remove(arriving(actor));
+    if (parts > 1) await this.#store.remove(arriving(actor));
     return true;
   }
 
