@@ -34,7 +34,7 @@ const sizes = [10, 300, 70_000, 262_144, 600_000, 2_000];
 const textOf = (size: number): string => Array.from({ length: size / 5 }, (_, n) => (size + n).toString(36)).join();
 
 async function start(id: string, options: Parameters<Lab['node']>[1] = {}) {
-  const node = await lab.node(id, { jobs, ...options });
+  const node = await lab.node(id, { jobs, ...options, args: [...(options.args ?? []), '--peers', 'none'] });
   onTestFinished(() => stop(node));
   const cluster = await lab.cluster([node.address]);
   onTestFinished(() => cluster.close());

@@ -28,7 +28,7 @@ export interface QueueOptions extends Retrying {
   readonly keep?: { readonly completed?: Partial<Keeping>; readonly failed?: Partial<Keeping> } | undefined;
   /** The queue is full when this many jobs are unfinished. Default 1,000,000. */
   readonly maxJobs?: number | undefined;
-  /** The same for the bytes of their arguments and of the failed jobs, at most 16 GiB. Default 1 GiB. */
+  /** The same for the bytes of their arguments and of the failed jobs, at most 4 GiB. Default 1 GiB. */
   readonly maxBytes?: number | undefined;
   /**
    * Milliseconds for which jobs run on while their node cannot reach the queue, 1,000 to 600,000. The jobs of a lost node return that much later.
@@ -82,7 +82,7 @@ const rules: Rules<QueueOptions> = {
   perKey: anObject,
   keep: anObject,
   maxJobs: anInteger(1, 10_000_000),
-  maxBytes: anInteger(1, 2 ** 34),
+  maxBytes: anInteger(1, 2 ** 32),
   lease: milliseconds(1_000, 600_000),
   store: {
     holds: (value) => isObject(value) && 'kind' in value,
