@@ -83,7 +83,7 @@ async function compact(queue: Queue<unknown>, config: LogStoreConfig): Promise<v
 async function broker(kind: 'redis' | 'nats'): Promise<LogStoreConfig> {
   const server = await startBroker[`${kind}-server`]();
   onTestFinished(() => server.stop());
-  return { kind, [kind === 'redis' ? 'url' : 'servers']: server.url, trustServer: true };
+  return { kind, ...(kind === 'redis' ? { url: server.url } : { servers: [server.url] }), trustServer: true };
 }
 
 function argsFor(name: string, config: LogStoreConfig): string[] {

@@ -17,12 +17,11 @@ async function exportWhile(file: string, removed: readonly string[]): Promise<st
   await store.open('/store').append([Buffer.from('identity')]);
   for (const key of 'abc') await new StoredActors(store).write(`account/${key}`, [Buffer.from([1, 0])]);
   vi.spyOn(move, 'openStore').mockResolvedValue(store);
-  const read = vi.spyOn(StoredActors.prototype, 'read');
-  read.mockImplementationOnce(async (actor) => {
-    read.mockRestore();
-    const entries = await new StoredActors(store).read(actor);
+  const copy = vi.spyOn(StoredActors.prototype, 'copy');
+  copy.mockImplementationOnce(async (actor, sink) => {
+    copy.mockRestore();
+    await new StoredActors(store).copy(actor, sink);
     for (const name of removed) await store.remove(name);
-    return entries;
   });
   let printed = '';
   const terminal = { out: (text: string) => void (printed += text), end: new AbortController().signal };
