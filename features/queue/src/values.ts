@@ -25,7 +25,10 @@ export function packArgs(args: unknown): Uint8Array | Promise<Uint8Array> {
 
 async function packWhole(pack: () => Uint8Array, maxBytes: number): Promise<Uint8Array> {
   const attachments = new Attachments('whole');
-  return attachments.fill(withAttachments(attachments, pack), maxBytes);
+  return attachments.fill(
+    withConversion(true, () => withAttachments(attachments, pack)),
+    maxBytes,
+  );
 }
 
 /** Like `packFailure`, for arguments that may have blobs or streams. */

@@ -57,6 +57,8 @@ export interface Declared {
 const sweepMs = 1_000;
 /** Longer than runners take to find a new activation of the queue. */
 const orphansMs = 5_000;
+/** Longer than a runner delays a job whose arguments it was refused. */
+const passOverMs = 3_000;
 const leftoversMs = 5_000;
 const warnMs = 60_000;
 const maxReasonLength = 1_000;
@@ -82,6 +84,7 @@ export class QueueActivation {
   readonly #metrics: QueueMetrics;
   /** The ids of the jobs with `wasReported` that are being taken over. */
   readonly #reported: Set<unknown> = new Set();
+  readonly #passedOver: Set<string | undefined> = new Set();
   #warnedAt = -Infinity;
 
   constructor(table: Table, { name, options, settings, jobs, renamedTo }: Declared, ctx: ActorContext) {
@@ -166,7 +169,8 @@ export class QueueActivation {
   }
 
   async work(message: WorkMessage, signal: AbortSignal): Promise<WorkAnswer> {
-    const answer = this.#withHealth(await this.owner.work(this.handover.admit(message), signal));
+    const admitted = this.handover.admit(this.#passedOver.has(message.runner) ? { ...message, jobs: [] } : message);
+    const answer = this.#withHealth(await this.owner.work(admitted, signal));
     if (answer.start.every(({ args }) => args !== true)) return answer;
     return { ...answer, start: await Promise.all(answer.start.map((start) => this.#withSmallArgs(start))) };
   }
@@ -211,9 +215,17 @@ export class QueueActivation {
     const failure = of === 'args' ? job?.retrying?.failure : undefined;
     if ('refused' in bytes) return bytes;
     // A runner of 0.6 answers this refusal with a delay, after which another node can take the job.
-    if (hasAttachments(bytes) && takesBlobs !== true)
+    if (hasAttachments(bytes) && takesBlobs !== true) {
+      this.#passOver(job?.history?.run?.runner);
       return { refused: 'storage', detail: 'the arguments have a blob or stream, which needs a version after 0.6' };
+    }
     return failure === undefined ? bytes : packWholeFailure(failure, bytes);
+  }
+
+  /** Gives a runner no jobs for a while. It could otherwise be the first to ask each time that its refused job comes due. */
+  #passOver(runner: string | undefined): void {
+    this.#passedOver.add(runner);
+    this.#ctx.after(passOverMs, () => this.#passedOver.delete(runner));
   }
 
   async close(): Promise<void> {
