@@ -159,7 +159,10 @@ it('Each attempt reads a file and a stream from the start, and so does onFailed.
   expect(await job.result()).toEqual(['a.txt', 'text', 200_001]);
 
   await queue.add('read', { file, body: file.stream(), failures: 1 }, { attempts: 1, onFailed: 'report' });
-  const report = await until('it is reported', async () => (await queue.list({ job: 'report' }).next()).value);
+  const report = await until(
+    'it is reported',
+    async () => (await queue.list({ job: 'report' }).next()).value ?? undefined,
+  );
   expect(await queue.result(report.id)).toEqual(['text', 4]);
 
   const before = await queue.stats();
