@@ -271,9 +271,12 @@ export interface SharedRequest extends JobRequest {
   readonly prefersInline?: boolean;
   /** Whether the incarnation's shared executors must be fewer than the maximum of all, so that exclusive jobs get one. Default: no. */
   readonly leavesOneFree?: boolean;
-  /** For a job that `spreads`: identifies its request within the incarnation. Default: it shares with any other such job. */
-  readonly group?: number | undefined;
+  /** For a job that `spreads`: its group, which may change while it waits. Default: it shares with any other such job. */
+  readonly group?: (() => Group) | undefined;
 }
+
+/** Generators that may share an executor: a request within its incarnation, or the name of a job during a flood of short streams. */
+export type Group = number | string;
 
 interface AnyActorRequest {
   /** The owner of the executor. Actors with the same owner share executors. */

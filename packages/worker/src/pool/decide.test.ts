@@ -17,7 +17,7 @@ const generator = {
 const finite = { ...generator, isRead: true, isFinite: true };
 const shared = { ...owner, kind: 'shared' } as const;
 const stranger = { ...shared, incarnation: 'b' };
-const download = { ...shared, group: 1 };
+const download = { ...shared, group: () => 1 };
 const actor = { ...owner, kind: 'actor', incarnation: 'actor', willOffer: () => false } as const;
 const builtin = { ...actor, kind: 'builtin', incarnation: 'runs' } as const;
 const patient = { ...actor, waitsForOffers: true };
@@ -197,6 +197,8 @@ const cases: Record<string, Case[]> = {
     ['evicts no spare while there is capacity', actor, [used], { occasion: 'unblock' }, wait],
     ['evicts no spare while an executor ends', actor, [parked, parked, entry({ is: 'ending' }), used], { occasion: 'unblock' }, wait],
     ['of a stream evicts a spare with other spawn limits', { ...generator, spawnKey: 'small' }, [...three, used], { occasion: 'serve' }, { ...wait, evict: used }],
+    ['of a stream leaves that spare to an older call', { ...generator, spawnKey: 'small' }, [...three, spare], { occasion: 'serve', waiting: [fn] }, wait],
+    ['passes a review behind a stream that waits for its turn', fn, [...three, entry({ is: 'starting' })], { occasion: 'review', waiting: [download] }, wait],
     ['passes a review while a stream takes its turn', fn, [...three, { ...feed, isTakingTurn: true }], { occasion: 'review' }, wait],
     ['of a call evicts no spare', fn, [...three, used], { occasion: 'unblock' }, wait],
     ['is refused in a review if no executor will be free', fn, [...three, parked], { occasion: 'review', busy: true }, full],

@@ -3,7 +3,7 @@
 // executor, and `choose` decides between waiting and refusing if there is none.
 
 import type { PoolRequest } from './requests.ts';
-import { executorsFor, isExclusive, isForActor, isThrottled } from './requests.ts';
+import { executorsFor, isExclusive, isForActor, isThrottled, takesTurns } from './requests.ts';
 import type { Entry, Limits } from './entries.ts';
 import { hasActors, hasGenerators, isIdle, isSuspended, isWorking, mayResume, tasksOf, willBeFree } from './entries.ts';
 
@@ -139,7 +139,8 @@ function serve<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): De
 
 /**
  * An actor takes no spare that has run jobs, and a stream none with other spawn limits. So on a full node, such a spare ends and a new one
- * starts. Otherwise a steady load of calls would keep them all.
+ * starts. Otherwise a steady load of calls would keep them all. The new one gets the spawn limits of the oldest request, so a stream
+ * must wait until those are its own: it would end each new spare in turn.
  */
 function unblock<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): Wait<E> {
   if (request.kind === 'function' || snapshot.freeCapacity() > 0) return waitForExecutor;
@@ -148,7 +149,9 @@ function unblock<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): 
   const isUnfit = (entry: E): boolean =>
     isForActor(request) ? entry.hasRunJobs === true : entry.spawnKey !== request.spawnKey;
   const evict = entries.find((entry) => isSpare(entry) && isUnfit(entry));
-  return evict === undefined ? waitForExecutor : { ...waitForExecutor, evict };
+  if (evict === undefined) return waitForExecutor;
+  const isNext = isForActor(request) || (snapshot.waiting()[0] ?? request).spawnKey === request.spawnKey;
+  return isNext ? { ...waitForExecutor, evict } : waitForExecutor;
 }
 
 /** The entries that the request may use. Undefined: it must wait for processors or memory, even if an executor is free. */
@@ -175,6 +178,9 @@ function choose<E extends Entry>(request: PoolRequest, entries: readonly E[], sn
   if (idle === undefined && open.some(willBeFree)) return waitForExecutor;
   const waiting = snapshot.waiting();
   if (idle === undefined && mayBeFreedFor(request, open, waiting)) return waitForExecutor;
+  // A call that has waited stays while a stream before it is about to take its turn.
+  if (snapshot.occasion === 'review' && idle === undefined && request.kind === 'function' && waiting.some(takesTurns))
+    return waitForExecutor;
   // The executor of a built-in actor stops counting as soon as the actor has it.
   const counted = [...waiting.filter(({ kind }) => kind !== 'builtin'), request];
   if (open.filter(isWorking).length + executorsFor(counted) <= limits.executors) return waitForExecutor;
@@ -222,7 +228,7 @@ function openToActor<E extends Entry>(request: PoolRequest, entries: readonly E[
 function findEntry<E extends Entry>(request: PoolRequest, entries: readonly E[], snapshot: Snapshot<E>): E | undefined {
   if (request.kind === 'function' || request.kind === 'generator') return findSpare(request, entries);
   const { limits } = snapshot;
-  const group = request.kind === 'shared' ? request.group : undefined;
+  const group = request.kind === 'shared' ? request.group?.() : undefined;
   let idle: E | undefined;
   let leastLoaded: E | undefined;
   let ofOthers: E | undefined;
@@ -258,7 +264,9 @@ function betterToJoin<E extends Entry>(best: E | undefined, entry: E): E {
  * Whether generators that spread may have another executor. They may never end, so they get half of those that other such tasks leave.
  */
 function hasRoomForGenerators(entries: readonly Entry[], { executors, shared }: Limits, incarnation: string): boolean {
-  const kept = entries.filter((entry) => hasGenerators(entry) || (isWorking(entry) && !willBeFree(entry)));
+  const kept = entries.filter(
+    (entry) => hasGenerators(entry) || (isWorking(entry) && !isIdle(entry) && !willBeFree(entry)),
+  );
   const taken = kept.filter(hasGenerators);
   if (taken.length + 1 > (executors - (kept.length - taken.length)) / 2) return false;
   return (

@@ -1,6 +1,7 @@
 // The state of an executor as the pool's rules see it (`Entry`), and pure queries over such entries: which are idle,
 // will be free, count towards the maximum, or can end.
 
+import type { Group } from '../contract/executor.ts';
 import type { Verdict } from '../wire/messages.ts';
 import type { PoolRequest } from './requests.ts';
 
@@ -27,7 +28,7 @@ export type EntryState =
       readonly is: 'shared';
       readonly incarnation: string;
       tasks: number;
-      group?: number | undefined;
+      group?: Group | undefined;
       readonly retired: boolean;
     }
   | { readonly is: 'ending' };

@@ -42,7 +42,7 @@ import { endSettings, growthSettings, poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolEntry } from './pool-entry.ts';
 import type { PoolRequest } from './requests.ts';
-import { isExclusive, isForActor } from './requests.ts';
+import { isExclusive, isForActor, takesTurns } from './requests.ts';
 import { extraCapacity, freeCapacityOf, isIdle, isSuspended, tasksOf, willBeFree } from './entries.ts';
 import { defaultSuspended, Suspensions } from './suspensions.ts';
 import { IdleEvictor } from './idle-evictor.ts';
@@ -484,7 +484,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       if (request.isRead) entry.state = { is: 'exclusive', parks: true, isRead: true };
       else this.#markAsNewStream(entry);
     } else {
-      const group = kind === 'shared' ? request.group : undefined;
+      const group = kind === 'shared' ? request.group?.() : undefined;
       if (state.is !== 'shared') entry.state = { is: 'shared', incarnation, tasks: 1, group, retired: false };
       else if ((state.tasks += 1) === 1) state.group = group;
     }
@@ -503,8 +503,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   /** A stream has got its turn. Those that wait behind it are not refused at once, since it will probably end soon. */
-  #markTurn(entry: PoolEntry, { kind }: PoolRequest): void {
-    if (kind !== 'shared' && kind !== 'generator') return;
+  #markTurn(entry: PoolEntry, request: PoolRequest): void {
+    if (!takesTurns(request)) return;
     entry.turn?.cancel();
     entry.turn = this.#settings.clock.after(feedMs, () => {
       entry.turn = undefined;

@@ -38,6 +38,11 @@ export function isForActor(request: PoolRequest): request is OfKind<'actor' | 'b
   return request.kind === 'actor' || request.kind === 'builtin';
 }
 
+/** Whether its task may never end, but gets a turn among waiting calls. */
+export function takesTurns({ kind }: PoolRequest): boolean {
+  return kind === 'shared' || kind === 'generator';
+}
+
 /** Whether it is for a measured job that ends by itself. Only those wait for processors or memory while an executor is free. */
 export function isThrottled(
   request: PoolRequest,

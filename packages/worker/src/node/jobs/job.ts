@@ -1,6 +1,6 @@
 // The agent's record of one job, and the functions that read its state.
 import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
-import type { Executor, Isolation, Task, Ticket, Totals } from '../../contract/executor.ts';
+import type { Executor, Isolation, SharedRequest, Task, Ticket, Totals } from '../../contract/executor.ts';
 import type { JobView } from '../../contract/views.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import { limitsProcess } from '../../contract/limits.ts';
@@ -123,8 +123,8 @@ export interface Job extends JobView {
   isPinned: boolean;
   /** The key of the map against whose concurrency it counts. */
   map: string | undefined;
-  /** See `SharedRequest`. The parts of a request come in one cast, so this is the first counter of that. */
-  group: number | undefined;
+  /** See `SharedRequest`. */
+  group: SharedRequest['group'];
   /** Since when it waits for credit. */
   parkedSince: number | undefined;
   /** Runs while a stream that takes turns waits for its reader. */

@@ -37,6 +37,7 @@ import { MapLimiter } from './map-limiter.ts';
 import { NoticeSender } from './notice-sender.ts';
 import { ParentAdmission } from './parent-admission.ts';
 import { Parents } from './parents.ts';
+import { Floods } from './floods.ts';
 import type { Polling } from './polling.ts';
 import { Streams, takesTurns } from './streams.ts';
 import { Termination } from './termination.ts';
@@ -97,6 +98,7 @@ export class Jobs implements JobsContext {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
+  readonly #floods: Floods = new Floods();
   readonly #maps: MapLimiter = new MapLimiter(this, (job) => this.#placeOrFail(job));
   /** The names of the jobs that change their shard. */
   readonly writers: () => string[];
@@ -181,7 +183,7 @@ export class Jobs implements JobsContext {
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
-    if (job.entry.spreads === true) job.group = arrival.cast.parts[0]?.counter;
+    if (job.entry.spreads === true) this.#spread(job, (arrival.cast.parts[0] ?? part).counter);
     const holdsArgs = arrival.cast.following !== undefined && largeMemory.hold(job.task.args);
     if (holdsArgs) job.exitListeners.push(() => spill.release(job.task));
     if (!job.kind.isBackground) this.#startTimeout(job);
@@ -191,6 +193,14 @@ export class Jobs implements JobsContext {
     if (ofMap === undefined) this.#placeOrFail(job);
     else this.#maps.enter(job, ofMap);
     if (holdsArgs && !job.isOver && !isHandedOver(job)) spill.offer(job.task);
+  }
+
+  /** The parts of a request come in one cast, so the first counter of that identifies the `request`. */
+  #spread(job: Job, request: number): void {
+    const { name } = job.entry;
+    this.#floods.enter(name, request);
+    job.group = () => this.#floods.groupOf(name, request, this.clock.now());
+    job.exitListeners.push(() => this.#floods.leave(name, request, job.began, this.clock.now()));
   }
 
   #placeOrFail(job: Job, executor?: Executor): void {

@@ -1,0 +1,78 @@
+import { expect, it } from 'vitest';
+import { Project } from '../harness/project.ts';
+
+const slow = { timeout: 120_000 };
+
+const feed = `export async function* feed({ rows = Infinity } = {}, { signal }) {
+  yield process.pid;
+  for (let n = 1; n < rows; n++) yield await sleep(50, process.pid, { signal });
+}`;
+
+it(
+  'Generators of different requests get different processes, and leave half of the executors to calls',
+  slow,
+  async () => {
+    const { output } = await new Project(`${feed}\nexport const pid = () => process.pid;`).run(
+      `const feeds = Array.from({ length: 10 }, () => cluster.jobs.feed.stream());
+    const pids = await Promise.all(feeds.map(async (rows) => (await rows.next()).value));
+    console.log(new Set(pids).size, pids.includes(await cluster.jobs.pid()));
+    for (const rows of feeds) await rows.return();`,
+      { options: { executors: 6 } },
+    );
+    expect(output.trim()).toBe('3 false');
+  },
+);
+
+it('A flood of short streams shares few processes, and later feeds of the same job get their own', slow, async () => {
+  const { output } = await new Project(feed).run(
+    `import { availableParallelism } from 'node:os';
+    const open = async () => { const rows = cluster.jobs.feed.stream(); return { rows, pid: (await rows.next()).value }; };
+    const flood = () => Promise.all(Array.from({ length: 32 }, async () => {
+      for (let n = 0; n < 20; n++) for (const pid of await cluster.jobs.feed.stream({ rows: 1 }).toArray()) pids.push(pid);
+    }));
+    const pids = [];
+    // A busy machine may interrupt a flood, so one round with few processes is enough.
+    do { pids.length = 0; await flood(); } while (new Set(pids).size > availableParallelism());
+    await sleep(200); // the pause that ends a flood
+    const feeds = await Promise.all([open(), open(), open()]);
+    console.log(new Set(feeds.map(({ pid }) => pid)).size);
+    for (const { rows } of feeds) await rows.return();`,
+  );
+  expect(output.trim()).toBe('3');
+});
+
+it('Streams get their turn at the only executor, and the calls that wait meanwhile are not refused', slow, async () => {
+  const jobs = `import { job } from 'muster/jobs';
+    export const work = () => sleep(5);
+    export async function* plain() { yield 'plain'; }
+    export const limited = job({ limits: { heap: 2 ** 26 }, async *run() { yield 'limited'; } });`;
+  const { output } = await new Project(jobs).run(
+    `let isBusy = true;
+    const callers = Array.from({ length: 4 }, async () => { while (isBusy) await cluster.jobs.work(); });
+    for (const name of ['plain', 'limited']) {
+      await cluster.jobs.work();
+      console.log(...(await cluster.stream(name).toArray()));
+    }
+    isBusy = false;
+    await Promise.all(callers);`,
+    { options: { executors: 1 } },
+  );
+  expect(output.trim()).toBe('plain\nlimited');
+});
+
+it('Progress and log lines arrive while their job blocks, and before it crashes', slow, async () => {
+  const jobs = `export function render(_, ctx) {
+    for (const step of [1, 2, 3]) {
+      ctx.progress(step);
+      blockUntil('seen ' + step);
+    }
+    for (const line of ['last', 'words']) ctx.log(line);
+    process.kill(process.pid, 'SIGKILL');
+  }`;
+  const { output } = await new Project(jobs).run(
+    `const lines = [];
+    const options = { onProgress: (step) => writeFileSync('seen ' + step, ''), onLog: ({ message }) => lines.push(message) };
+    console.log(await cluster.jobs.render(undefined, options).catch(({ code }) => code), ...lines);`,
+  );
+  expect(output).toContain('executor_lost last words');
+});
