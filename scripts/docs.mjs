@@ -137,6 +137,11 @@ const fixedLimits = [
   ['Bytes in the arguments or result of a background job', 'features/queue/src/protocol.ts', 'maxValueBytes'],
   ['Bytes that a queue keeps for completed jobs', 'features/queue/src/state/keeping.ts', 'maxKeptBytes'],
   ['Bytes of their errors, log lines and progress', 'features/queue/src/state/keeping.ts', 'maxKeptTextBytes'],
+  [
+    'Bytes of the log lines and progress that unfinished jobs keep between attempts',
+    'features/queue/src/state/core.ts',
+    'maxOpenTextBytes',
+  ],
   ['The same for failed jobs, above which a queue is full', 'features/queue/src/state/core.ts', 'maxFailedTextBytes'],
   ['Log lines that a queue keeps for a job', 'features/queue/src/log-lines.ts', 'maxLines'],
   ['Bytes of those lines', 'features/queue/src/log-lines.ts', 'maxLogBytes'],

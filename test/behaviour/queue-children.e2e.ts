@@ -23,10 +23,16 @@ it.each(['documents', 'pages'])('A parent that crashes does not repeat its child
   expect(linesOf(file).toSorted()).toEqual(['1', '2']);
 });
 
+it('A queued job lends its slot while a job that it calls waits', async () => {
+  const args = { job: 'addAndWait', args: { file: join(dir, 'called'), number: 3 } };
+  const parent = await cluster.queue('documents').add('delegate', { job: 'delegate', args });
+  expect(await parent.result()).toBe(3);
+});
+
 it('Cancelling a parent cancels the children that it waits for in another queue', async () => {
   const file = join(dir, 'cancelled');
   const { id } = await cluster.queue('documents').add('split', { file, to: 'pages', ms: 600_000 });
-  await until('both pages run', () => linesOf(file).length === 2);
+  await until('both pages run, and the parent waits', () => linesOf(file).length === 3);
   await cluster.queue('documents').cancel(id);
   await until('both are cancelled', async () => (await cluster.queue('pages').stats()).cancelled === 2);
 });

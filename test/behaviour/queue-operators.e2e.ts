@@ -49,14 +49,16 @@ describe('`muster queue`', () => {
     expect(await json('uploads', 'show', odd.id)).toMatchObject({ state: 'completed', result: [['n', '1']] });
   });
 
-  it('lists failed jobs, shows their stacks without control characters, and retries them', async () => {
+  it('lists failed jobs, shows their stacks and log lines without control characters, and retries them', async () => {
     const [one, other] = [await failed('uploads', '\u001b[2J.png', 'ann'), await failed('uploads', 'b.png')];
     expect(await command('uploads', 'list', '--key', 'ann')).toMatch(
       /^0 ID.*\n\S+ +broken +ann +failed .*read ·\[2J.*\n$/,
     );
     const newest = await json('uploads', 'list', '--state', 'failed', '--limit', '1');
     expect(newest).toMatchObject({ jobs: [{ id: other }], hasMore: true });
-    expect(await command('uploads', 'show', one)).toMatch(/Attempt on a .*failed.*read ·\[2J.*operated-queue\.mjs/s);
+    const shown = await command('uploads', 'show', one);
+    expect(shown).toMatch(/Attempt on a .*failed.*read ·\[2J.*operated-queue\.mjs/s);
+    expect(shown).toMatch(/\nLog:\n.* opening ·\[2J\.png .*page.*7/);
     expect(await command('uploads', 'pause')).toMatch(/^0 /);
     expect(await command('uploads', 'retry', one)).toMatch(/^0 /);
     expect(await command('uploads', 'retry-all')).toBe('0 Retried 1 failed job.\n');
@@ -184,4 +186,15 @@ it('`muster queue` begins no second queue on a node that is named without the on
     expect(said).toMatch(/^1 /);
     return /List all nodes|is not among the nodes/.test(said);
   });
+});
+
+it('`muster errors` lists neither a child that asks for later nor its queued parent', async () => {
+  const uploads = cluster.queue('uploads');
+  await uploads.resume();
+  const { id } = await uploads.add('through', 'throttled');
+  await until('it has asked for later', async () => (await uploads.get(id))?.state === 'delayed');
+  await failed('uploads', 'c.png');
+  const listed = await codeAndText('errors', '--nodes', node.address, '--secret', lab.secretFile);
+  expect(listed).toContain('broken');
+  expect(listed).not.toMatch(/through|throttled/);
 });

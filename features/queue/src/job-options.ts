@@ -1,6 +1,7 @@
 // The options of a queued job, the rules that validate them, and their conversion into the fields of a new job.
 import { anInteger, anObject, checkOptions, ClusterError, hasLoneSurrogate, isObject, oneOf } from '@muster/base';
 import type { Rule, Rules } from '@muster/base';
+import { hasAttachments } from '@muster/rexi';
 import type { NewJob, Retrying, Unique } from './protocol.ts';
 
 /** The options of a job in a queue. Those for retries default to the queue's. */
@@ -100,4 +101,11 @@ function uniqueOf(unique: JobOptions['unique'], of: string): Unique | undefined 
   if (ms !== undefined && second !== 'drop')
     throw new ClusterError('bad_options', `unique.ms drops later jobs, so it does not go with second: '${second}'.`);
   return { name: name.toString(), second, ms };
+}
+
+/** Names what a queue of 0.6 would ignore of this job. */
+export function optionAfter06({ isOwnId, retrying, args }: NewJob): string | undefined {
+  if (typeof args !== 'string' && hasAttachments(args)) return 'a blob or stream in the arguments';
+  if (isOwnId) return 'the option id';
+  return retrying?.onFailed === undefined ? undefined : 'the option onFailed';
 }

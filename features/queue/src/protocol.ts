@@ -317,8 +317,8 @@ export interface Ended {
 }
 
 /**
- * The one message of a runner: it reports, renews the lease, and takes jobs. The queue answers at once if it has something to say, if
- * the message has ends, or if `wait` is false. Otherwise it does within `parkMsOf` the lease, or when the runner's next message arrives.
+ * The one message of a runner: it reports, renews the lease, and takes jobs. The queue answers at once if it has something to say, or
+ * if `wait` is false. Otherwise it does within `parkMsOf` the lease, much sooner if the message has ends, or when the runner's next message arrives.
  */
 export interface WorkMessage {
   /** Identifies one incarnation of one runner. */

@@ -46,7 +46,7 @@ export {
 export type { ReservedName } from './job-name.ts';
 export { kindsOf, verbsOf } from './verbs.ts';
 export type { Caller } from './verbs.ts';
-export { childVerbs } from './nested/child-messages.ts';
+export { ancestorHandler, childVerbs } from './nested/child-messages.ts';
 export type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ChildVerb, StreamAsk } from './nested/child-messages.ts';
 export { endedBy } from './ended-by.ts';
 export { batchPart, isBatchPart } from './parts/batch-part.ts';
@@ -234,7 +234,7 @@ export { aboutFormerQueue, isOfQueue, temporaryMark, workHandler } from './runne
 export type { QueueRequest } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';
 export { isFoundBy } from './failure-search.ts';
-export { failureCodes, verdictOf } from './verdict.ts';
+export { failureCodes, innermostError, verdictOf } from './verdict.ts';
 export type { AttemptEnd } from './verdict.ts';
 export type { Delivery, Receipt, SubscriptionPosition, SubscriptionRow, WakeArgs } from './parts/actor-mail.ts';
 export { featuresOfKinds, firstQuestions } from './builtin-actors.ts';

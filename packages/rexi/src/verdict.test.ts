@@ -12,6 +12,11 @@ it.each<[string, AttemptEnd, Verdict]>([
   ['met an actor that cannot start', { code: 'unavailable', detail: 'gave up' }, 'failed'],
   ['threw `later` outside a queue', { code: 'job_failed', thrown: { later: 5 } }, 'failed'],
   ['threw `later` in a queue', { code: 'job_failed', thrown: { later: 5 }, isQueued: true }, 'stopped'],
+  [
+    'passed on the `later` of a child',
+    { code: 'job_failed', thrown: { name: 'JobError', cause: { later: 5 } }, isQueued: true },
+    'stopped',
+  ],
   ['named no job', { code: 'unknown_job' }, 'failed'],
   ['was cancelled', { code: 'cancelled' }, 'stopped'],
   ['was killed by an operator', { code: 'killed' }, 'stopped'],

@@ -1,6 +1,6 @@
 // Classifies an ended attempt as succeeded, failed, stopped or internal, for metrics, commands and the dashboard.
 
-import type { ErrorCode } from '@muster/base';
+import { isObject, type ErrorCode } from '@muster/base';
 import { valueExpected } from './job-name.ts';
 import { shardMoved, shardMoving } from './parts/stored-shards.ts';
 
@@ -40,7 +40,8 @@ export const failureCodes: readonly ErrorCode[] = [
 export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd): Verdict {
   if (isOwn === true) return 'own';
   if (code === undefined) return 'succeeded';
-  const { code: thrownCode, later } = (thrown ?? {}) as { readonly code?: unknown; readonly later?: unknown };
+  const { code: thrownCode } = (thrown ?? {}) as { readonly code?: unknown };
+  const { later } = innermostError(thrown ?? {}) as { readonly later?: unknown };
   // The caller learns that the job gives rows, or where the log of an actor is, and asks again.
   if (thrownCode === valueExpected || (code === 'maintenance' && detail === 'elsewhere')) return 'own';
   if (isQueued === true && typeof later === 'number' && later >= 0 && later < Infinity) return 'stopped';
@@ -52,4 +53,19 @@ export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd)
   // With the detail `objects`, the job has run, but its value did not fit into the store.
   if (code === 'overloaded') return detail === 'objects' ? 'failed' : 'stopped';
   return failureCodes.includes(code as ErrorCode) ? 'failed' : 'stopped';
+}
+
+/** A chain of causes may be circular. */
+const maxDepth = 64;
+
+/** The error of a child job, without those in which Muster has brought it to the parents. */
+export function innermostError(error: object): object {
+  let inner = error;
+  for (let depth = 0; depth < maxDepth; depth += 1) {
+    const { name, code, cause } = inner as Readonly<Record<string, unknown>>;
+    const isWrapper = name === 'JobError' || name === 'ScatterError' || (name === 'QueueError' && code === 'failed');
+    if (!isWrapper || !isObject(cause)) break;
+    inner = cause;
+  }
+  return inner;
 }

@@ -22,6 +22,8 @@ export interface QueueHost {
   readonly leaving?: AbortSignal;
   /** The queued job that has this handle. */
   readonly queued?: Queued | undefined;
+  /** For a job that descends from a queued one: finds that. `queue` is the name of any queue. */
+  readonly ancestor?: ((queue: string) => Promise<Queued | undefined>) | undefined;
   /** References in the value are bound to this cluster. */
   unpack(bytes: Uint8Array): unknown;
 }

@@ -108,6 +108,24 @@ export class Parent {
   }
 }
 
+/** What a handle needs of the job that has it. */
+export type Kin = Pick<Parent, 'childOf' | 'waiting'>;
+
+/**
+ * For a job that a queued job has called. It waits in that job's name, or the slot that both hold could block what it waits for. It adds
+ * ordinary jobs, since calls that run at once have no order by which a further attempt could find them.
+ */
+export function inNameOf(findParent: (queue: string) => Promise<Parent | undefined>): Kin {
+  let finding: Promise<Parent | undefined> | undefined;
+  return {
+    childOf: (_, job) => job,
+    async waiting(link, id, wait) {
+      const parent = await (finding ??= findParent(link.name));
+      return parent === undefined ? wait() : parent.waiting(link, id, wait);
+    },
+  };
+}
+
 /** The name by which the queue `to` knows a job that `from` knows by this one. */
 function renamed(name: ParentName, from: string, to: string): ParentName {
   const whole = name.startsWith('/') ? from + name : name;

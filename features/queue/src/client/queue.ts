@@ -24,7 +24,7 @@ import {
 import { isReservedName } from '@muster/rexi';
 import { types } from 'node:util';
 import { QueueError } from '../errors.ts';
-import { insertJob } from '../inbox/insert.ts';
+import { insertJob, rowOf } from '../inbox/insert.ts';
 import { aTransaction, type Transaction } from '../inbox/transaction.ts';
 import {
   aKey,
@@ -53,7 +53,7 @@ import type {
 import { checkedName, specOf, type ScheduleOptions } from '../schedule-options.ts';
 import { packArgs } from '../values.ts';
 import type { Bounds, Link } from './link.ts';
-import type { Parent } from './parent.ts';
+import type { Kin } from './parent.ts';
 import { Sender } from './sender.ts';
 import { notFound, Waits } from './waits.ts';
 
@@ -76,7 +76,7 @@ export interface AddOptions extends JobOptions {
   /**
    * A transaction of `pg`, Drizzle, Kysely, Knex, postgres.js, Prisma or TypeORM.
    * The job exists if and only if that commits, also while no node runs. The queue needs the option
-   * `inbox`. `isNew` is always true: a job that `unique` drops is found cancelled.
+   * `inbox`. `isNew` is always true: a job that `unique` drops is found cancelled, and an `id` that the queue has adds nothing.
    */
   readonly transaction?: Transaction | undefined;
 }
@@ -178,10 +178,10 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   readonly #waits: Waits;
   #polls = 0;
   readonly #schema: string | undefined;
-  readonly #parent: Parent | undefined;
+  readonly #parent: Kin | undefined;
 
   /** @internal */
-  constructor(link: Link, schema?: string, parent?: Parent) {
+  constructor(link: Link, schema?: string, parent?: Kin) {
     this.#parent = parent;
     this.#schema = schema;
     this.name = link.name;
@@ -219,7 +219,8 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   /** Resolves with the id of an existing job that stands for this one, if any. */
   #send(job: NewJob, { transaction }: AddOptions): Promise<string | undefined> {
     if (!transaction) return this.#sender.add(job);
-    return insertJob(transaction, this.name, job, this.#schema).then(() => undefined);
+    const row = job.isOwnId ? rowOf(job.id, this.#sender.newId()) : job.id;
+    return insertJob(transaction, this.name, job, this.#schema, row).then(() => undefined);
   }
 
   async #sendInSpan(job: NewJob, options: AddOptions, parent: TraceContext): Promise<string | undefined> {
@@ -242,11 +243,6 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     const [delay, at] = [options.delay && Math.max(0, options.delay), options.at];
     const fields = fieldsOf(options, 'add');
     const { id, transaction } = options;
-    if (id !== undefined && transaction !== undefined)
-      throw new ClusterError(
-        'bad_options',
-        'In a transaction, add cannot check an id. Use unique, or store the id that add returns.',
-      );
     const ids = id === undefined ? { id: this.#sender.newId() } : { id: String(id), isOwnId: true as const };
     return { ...ids, job, delay, at: at?.getTime(), ...fields };
   }

@@ -1,10 +1,11 @@
 // Implements `cluster.queue(name)`: creates and caches queue handles, and lists the queues that nodes have.
 import { checkOptions, ClusterError, shown } from '@muster/base';
+import type { Queued } from '@muster/rexi';
 import { aSchema } from '../inbox/insert.ts';
 import { milliseconds, orInfinity } from '../job-options.ts';
 import { workHandler } from '../protocol.ts';
 import { Link, type QueueHost } from './link.ts';
-import { Parent } from './parent.ts';
+import { inNameOf, Parent, type Kin } from './parent.ts';
 import { Queue, type QueueHandleOptions } from './queue.ts';
 
 const defaultTimeout = 30_000;
@@ -14,12 +15,14 @@ const rules = { timeout: orInfinity(milliseconds(1)), schema: aSchema };
 export class Queues {
   readonly #host: QueueHost;
   readonly #handles: Map<string, Queue> = new Map();
-  readonly #parent: Parent | undefined;
+  readonly #parent: Kin | undefined;
 
   constructor(host: QueueHost) {
     this.#host = host;
-    const { queued } = host;
-    this.#parent = queued && new Parent(queued, () => new Link(host, queued.queue, defaultTimeout));
+    const { ancestor } = host;
+    const parentOf = (queued: Queued | undefined): Parent | undefined =>
+      queued && new Parent(queued, () => new Link(host, queued.queue, defaultTimeout));
+    this.#parent = parentOf(host.queued) ?? (ancestor && inNameOf((queue) => ancestor(queue).then(parentOf)));
   }
 
   /** @throws ClusterError `bad_options` */

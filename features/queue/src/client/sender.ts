@@ -1,6 +1,6 @@
 // Batches the jobs that a queue handle adds into messages, and gives each job its id.
-import { hasAttachments } from '@muster/rexi';
 import { QueueError } from '../errors.ts';
+import { optionAfter06 } from '../job-options.ts';
 import { messageBytes, type AddAnswer, type NewJob } from '../protocol.ts';
 import { refused, type Link } from './link.ts';
 
@@ -119,12 +119,6 @@ export class Sender {
       return instead === undefined ? [] : [[at, instead] as const];
     });
   }
-}
-
-function optionAfter06({ isOwnId, retrying, args }: NewJob): string | undefined {
-  if (typeof args !== 'string' && hasAttachments(args)) return 'a blob or stream in the arguments';
-  if (isOwnId) return 'the option id';
-  return retrying?.onFailed === undefined ? undefined : 'the option onFailed';
 }
 
 /** Adds the job's id to an `unavailable` error, so that the caller can check later whether the job was added. */

@@ -57,7 +57,7 @@ class Rig {
     const declared = queue({ inbox: this.#inbox, ...options }) as Record<symbol, (...all: unknown[]) => void> & {
       options: Kind;
     };
-    declared[Symbol.for('muster.queue')]?.('uploads', ['a']);
+    declared[Symbol.for('muster.queue')]?.('uploads', ['a', 'b']);
     const [kind, ending, unsaved] = [declared.options, new AbortController(), [] as Fact[]];
     const { signal } = ending;
     const state = kind.init('queue', {
@@ -140,6 +140,20 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     expect(await rig.queue.get(gone.id)).toBeUndefined();
     await expect.poll(rowCount).toBe(0);
     expect(rig.added).toEqual([id]);
+  });
+
+  it('is added once with an own id, and fails if a job of another name has that', async () => {
+    const rig = await newRig();
+    const id = "夜'7";
+    expect(await committed(rig, ['first', 'second'], { id })).toEqual([id, id]);
+    rig.start();
+    expect(await rig.queue.get(id)).toMatchObject({ state: 'waiting', args: 'first' });
+    await committed(rig, ['third'], { id });
+    await rig.queue.add('b', 'other', { id, transaction: await connected('select') });
+    await expect.poll(rowCount).toBe(0);
+    expect(await rig.queue.stats()).toMatchObject({ waiting: 1, failed: 1 });
+    const { value: failed } = await rig.queue.list({ state: 'failed' }).next();
+    expect(failed).toMatchObject({ job: 'b', error: { code: 'id_taken' } });
   });
 
   it('is found as soon as it has committed, also after jobs that were inserted later', async () => {

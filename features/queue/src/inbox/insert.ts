@@ -2,6 +2,7 @@
 // user's transaction.
 import { serviceEnvironment, type Rule } from '@muster/base';
 import { QueueError } from '../errors.ts';
+import { optionAfter06 } from '../job-options.ts';
 import type { NewJob } from '../protocol.ts';
 import { packValue } from '../values.ts';
 import { refusalIn, runIn, type Transaction } from './transaction.ts';
@@ -20,6 +21,17 @@ export function nameInInbox(queue: string): string {
   return scratch ? `chaos:${scratch}:${queue}` : queue;
 }
 
+/** Rows with options that a queue of 0.6 would ignore have this name of their queue, which that does not read. */
+export const nameAfter06 = (name: string): string => `0.7/${name}`;
+
+/** A job with an own id may be in several rows and queues, so its rows have that id and a random part. */
+export const rowOf = (id: string, random: string): string => `id:${Buffer.from(id).toString('hex')}:${random}`;
+
+export function jobIdOf(row: string): string {
+  const hex = /^id:((?:[0-9a-f]{2})+):/.exec(row)?.[1];
+  return hex === undefined ? row : Buffer.from(hex, 'hex').toString();
+}
+
 /** The SQLSTATE codes which mean that the tables are missing, or that the queue is not registered in them. */
 const unknown = /^(42P01|3F000|23502)$/;
 
@@ -32,19 +44,23 @@ export async function insertJob(
   queue: string,
   newJob: NewJob,
   schema = 'muster',
+  row: string = newJob.id,
 ): Promise<string> {
   const { id, job, args, ...options } = newJob;
+  const option = optionAfter06(newJob);
+  const name = option === undefined ? nameInInbox(queue) : nameAfter06(nameInInbox(queue));
   // No foreign key, since all transactions would lock the one row of their queue.
   const text = `insert into "${schema}".inbox (queue, id, job, options, args)
     values ((select name from "${schema}".queues where name = $1), $2, $3, $4, $5)`;
   try {
     const packed = Buffer.from(packValue(options, 'options'));
-    await runIn(transaction, text, [nameInInbox(queue), id, job, packed, Buffer.from(args)]);
+    await runIn(transaction, text, [name, row, job, packed, Buffer.from(args)]);
     return id;
   } catch (cause) {
     const { state, message } = refusalIn(cause);
     if (!unknown.test(state)) throw new QueueError('storage', message, { cause });
     const detail = `"${queue}" has no inbox in the schema "${schema}" of this database. It gets one when a node starts it with the option inbox, or from prepareInbox`;
-    throw new QueueError('unknown_queue', detail, { cause });
+    const since = option === undefined ? '' : `. For ${option}, that must be Muster 0.7 or later`;
+    throw new QueueError('unknown_queue', detail + since, { cause });
   }
 }

@@ -2,6 +2,7 @@
 import { backoffDelay, pause, within, type Clock } from '@muster/base';
 import type { Refusal } from '../protocol.ts';
 import type { QueueOwner, InboxJob } from '../state/queue-owner.ts';
+import { jobIdOf } from './insert.ts';
 import type { InboxRows } from './rows.ts';
 
 type Rows = Pick<InboxRows, 'lease' | 'oldest' | 'has' | 'remove' | 'close'>;
@@ -45,8 +46,8 @@ const mayRepeat =
 export class InboxReader {
   /** Why the inbox cannot be read at present. */
   trouble: string | undefined;
-  /** Rows that stay although the queue has their jobs. */
-  readonly #kept: Set<string> = new Set();
+  /** Rows that stay although the queue has their jobs, by the id of the job. */
+  readonly #kept: Map<string, readonly string[]> = new Map();
   readonly #options: InboxReaderOptions;
   #rows: Promise<Rows> | undefined;
   #isClosed = false;
@@ -139,7 +140,7 @@ export class InboxReader {
     await this.#clear(rows);
     await this.#clearFinished(rows);
     const isMine = await this.#lease(rows);
-    const jobs = await rows.oldest(isMine ? this.#limit : 1, [...this.#kept]);
+    const jobs = await rows.oldest(isMine ? this.#limit : 1, [...this.#kept.values()].flat());
     this.#hasRows = jobs.length + this.#kept.size > 0;
     if (this.#isOver || !isMine) return this.#hasRows && this.#refusedAt === undefined;
     const taken = jobs.length === 0 ? [] : await this.#recording(() => this.#options.take(jobs));
@@ -173,13 +174,13 @@ export class InboxReader {
     await saved();
     if (this.#isOver) return;
     if (isUnfinished === undefined) await rows.remove(ids);
-    else for (const id of ids) this.#kept.add(id);
+    else for (const row of ids) this.#kept.set(jobIdOf(row), [...(this.#kept.get(jobIdOf(row)) ?? []), row]);
     if (!this.#isOver) await this.#recording(() => owner.inboxCleared());
   }
 
   async #clearFinished(rows: Rows): Promise<void> {
-    const ids = [...this.#kept].filter((id) => this.#options.isUnfinished?.(id) === false);
-    if (ids.length > 0) await rows.remove(ids);
+    const ids = [...this.#kept.keys()].filter((id) => this.#options.isUnfinished?.(id) === false);
+    if (ids.length > 0) await rows.remove(ids.flatMap((id) => this.#kept.get(id) ?? []));
     for (const id of ids) this.#kept.delete(id);
   }
 

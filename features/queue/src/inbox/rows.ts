@@ -9,7 +9,7 @@ import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
 import type { InboxJob } from '../state/queue-owner.ts';
 import { isStored, kept } from '../state/job.ts';
 import { packValue } from '../values.ts';
-import { nameInInbox } from './insert.ts';
+import { jobIdOf, nameAfter06, nameInInbox, rowOf } from './insert.ts';
 
 /** The schema version of both tables. It is in a comment, which needs no permission to read. Tables without one have version 1. */
 const version = 1;
@@ -37,12 +37,14 @@ export class InboxRows {
   readonly #name: string;
   /** Differs from `name` during a sweep of `muster chaos`. */
   readonly #realName: string;
+  readonly #namesAfter06: readonly [name: string, realName: string];
   readonly #reader: string = Buffer.from(systemEntropy.bytes(8)).toString('hex');
 
   private constructor(connection: PostgresConnection, queue: string) {
     this.#connection = connection;
     this.#name = textOf(nameInInbox(queue));
     this.#realName = textOf(queue);
+    this.#namesAfter06 = [textOf(nameAfter06(nameInInbox(queue))), textOf(nameAfter06(queue))];
   }
 
   /** Creates the tables if they are missing. @throws also ClusterError `bad_options` if `pg` is not installed */
@@ -62,7 +64,8 @@ export class InboxRows {
 
   /** From now on, services can insert jobs. */
   async register(): Promise<void> {
-    const text = `${writing} insert into ${this.#connection.schema}.queues values (${this.#name}), (${this.#realName}) on conflict do nothing`;
+    const names = [this.#name, this.#realName, ...this.#namesAfter06].map((name) => `(${name})`).join(', ');
+    const text = `${writing} insert into ${this.#connection.schema}.queues values ${names} on conflict do nothing`;
     await this.#connection.query({ text });
   }
 
@@ -86,12 +89,16 @@ export class InboxRows {
         ? ''
         : `and id not in (select json_array_elements_text(${textOf(JSON.stringify(except))}::json))`;
     const { schema } = this.#connection;
+    // One query for both names could not use the order of the index.
+    const parts = this.#ownRows(1_000).map(
+      (own) => `(select * from ${schema}.inbox where ${own} ${others} order by serial limit ${limit})`,
+    );
     const text = `${reading}
       select id, job, encode(options, 'base64'), encode(args, 'base64'), 1000 * extract(epoch from clock_timestamp() - inserted)
       from ${schema}.queues left join (
         select *, sum(length(args)) over (order by serial) - length(args) as bytes
-        from (select * from ${schema}.inbox where ${this.#isOwn(1_000)} ${others} order by serial limit ${limit}) as near
-      ) as counted on bytes < ${messageBytes} where name = ${this.#name} order by serial`;
+        from (${parts.join(' union all ')} order by serial limit ${limit}) as near
+      ) as counted on bytes < ${messageBytes} where name = ${this.#namesAfter06[0]} order by serial`;
     const rows = await this.#connection.query({ text });
     // Without jobs, a queue that is registered has one empty row.
     if (rows.length === 0) await this.register();
@@ -99,9 +106,11 @@ export class InboxRows {
   }
 
   async has(id: string): Promise<boolean> {
-    // `add` makes ids in ASCII. Other characters may not exist in the encoding of the database.
-    if (!aName.holds(id) || /[^ -~]/.test(id)) return false;
-    const text = `${reading} select from ${this.#connection.table} where id = ${textOf(id)} and ${this.#isOwn(0)}`;
+    if (!aName.holds(id)) return false;
+    // Rows have ids in ASCII. Other characters may not exist in the encoding of the database.
+    const plain = /[^ -~]/.test(id) ? 'false' : `id = ${textOf(id)}`;
+    const isOfJob = `(${plain} or id between '${rowOf(id, '')}' and '${rowOf(id, '~')}')`;
+    const text = `${reading} select from ${this.#connection.table} where ${isOfJob} and (${this.#ownRows(0).join(' or ')})`;
     return (await this.#connection.query({ text })).length > 0;
   }
 
@@ -116,14 +125,18 @@ export class InboxRows {
   }
 
   /**
-   * The SQL condition for the rows of this queue. During `muster chaos`, a load generator outside the sweep may add
+   * The SQL conditions for the rows of this queue, one for each of its names. During `muster chaos`, a load generator outside the sweep may add
    * jobs under the real name. So it also matches new rows with that name, if no real reader has taken or leased them
    * for `waitMs`.
    */
-  #isOwn(waitMs: number): string {
+  #ownRows(waitMs: number): string[] {
+    return [this.#isOwn(waitMs, this.#name, this.#realName), this.#isOwn(waitMs, ...this.#namesAfter06)];
+  }
+
+  #isOwn(waitMs: number, name: string, realName: string): string {
     const began = Number(serviceEnvironment()['MUSTER_CHAOS_BEGAN']);
-    if (!began) return `queue = ${this.#name}`;
-    return `(queue = ${this.#name} or queue = ${this.#realName}
+    if (!began) return `queue = ${name}`;
+    return `(queue = ${name} or queue = ${realName}
       and 1000 * extract(epoch from clock_timestamp() - inserted) between ${waitMs} and ${wallClock() - began}
       and not exists (select from ${this.#connection.schema}.queues
         where starts_with(name, 'reader ' || md5(${this.#realName})) and split_part(name, ' ', 4) > ${now}::text))`;
@@ -139,7 +152,9 @@ const rules = { ...jobRules, delay: milliseconds(0), at: milliseconds(-Number.MA
 
 /** Validates a row: a client that may insert can write anything, and the log keeps it for good. */
 function jobOf([given, name, options, packed, age]: Row): InboxJob {
-  const [id, job, args] = [given ?? '', name ?? '', bytesOf(packed)];
+  const id = jobIdOf(given ?? '');
+  const names = { id, job: name ?? '', ...(id !== given && { row: given ?? '' }) };
+  const args = bytesOf(packed);
   const isPacked = args.length > 0 && args.length <= maxValueBytes && !isStored(kept(args.subarray(0, 1)));
   try {
     if (!isPacked) throw new Error('its arguments are no packed value');
@@ -149,9 +164,9 @@ function jobOf([given, name, options, packed, age]: Row): InboxJob {
     checkOptions(known, rules, { of: 'add' });
     // The delay has begun with the insert.
     const left = delay && Math.max(0, Math.ceil(delay - Math.max(0, Number(age))));
-    return { id, job, args, delay: left, at, ...fieldsOf(known, 'add'), ...(isCarrier(carrier) && { carrier }) };
+    return { ...names, args, delay: left, at, ...fieldsOf(known, 'add'), ...(isCarrier(carrier) && { carrier }) };
   } catch (error) {
     const problem = `Its row in the inbox cannot be read: ${(error as Error).message}`;
-    return { id, job, args: isPacked ? args : packValue(undefined, 'args'), problem };
+    return { ...names, args: isPacked ? args : packValue(undefined, 'args'), problem };
   }
 }

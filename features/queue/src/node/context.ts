@@ -1,7 +1,8 @@
 // Extends the context of jobs with `ctx.cluster.queue`.
 import type { Queue, QueueHandleOptions } from '../client/queue.ts';
 import { Queues } from '../client/queues.ts';
-import { systemClock, systemEntropy, type Queued } from '@muster/rexi';
+import { actorKey } from '../protocol.ts';
+import { ancestorHandler, queuedOf, systemClock, systemEntropy, type Queued, type QueuedPart } from '@muster/rexi';
 import { RecordingContext } from '@muster/actor/node';
 import { JobCluster } from '@muster/worker/extension';
 
@@ -18,8 +19,17 @@ class ClusterWithQueues extends JobCluster {
       unpack: (bytes) => this.unpack(bytes),
       carrier: () => this.carrier(),
       queued: this.queuedJob?.(),
+      ancestor: this.isOfQueue ? (queue) => this.#ancestor(queue) : undefined,
     });
     return this.#queues.get(name, options);
+  }
+
+  async #ancestor(queue: string): Promise<Queued | undefined> {
+    // A runner of 0.6 cannot say.
+    const part = await this.actor(queue, actorKey)
+      .call(ancestorHandler)
+      .catch(() => undefined);
+    return part === undefined ? undefined : queuedOf(part as QueuedPart);
   }
 }
 

@@ -1,7 +1,7 @@
 // Turns the result or error of a queued job into the outcome that its runner reports to the queue.
 import type { ClusterError, ErrorCode } from '@muster/base';
 import { isObject, messageOf, orUndefined } from '@muster/base';
-import { droppedResult } from '@muster/rexi';
+import { droppedResult, innermostError } from '@muster/rexi';
 import { inspect } from 'node:util';
 import type { AttemptError, LogLine, Outcome } from '../protocol.ts';
 import { packValue } from '../values.ts';
@@ -13,7 +13,6 @@ const maxName = 200;
 const maxMessage = 2_000;
 const maxStack = 6_000;
 const maxCauses = 8;
-const maxDepth = 64;
 
 /** The codes with which the job itself has failed. The last two would recur with the same arguments. */
 const failures: Readonly<Partial<Record<ErrorCode, 'passing' | 'final'>>> = {
@@ -58,7 +57,7 @@ export function outcomeOfError(error: ClusterError): Outcome {
   if (failure === undefined) return { is: 'crashed', error: attemptError(error) };
   if (code !== 'job_failed' || !isObject(cause))
     return { is: 'failed', error: attemptError(error), isFinal: failure === 'final' };
-  const thrown = unwrapped(cause);
+  const thrown = innermostError(cause);
   const { later, holds, final } = thrown as Readonly<Record<string, unknown>>;
   if (typeof later === 'number' && later >= 0 && later < Infinity)
     return { is: 'later', ms: later, ...((holds === 'key' || holds === 'queue') && { holds }) };
@@ -69,18 +68,6 @@ export function outcomeOfError(error: ClusterError): Outcome {
     ...(final === true && { final: true as const }),
   };
   return { is: 'failed', error: kept, isFinal: final === true };
-}
-
-/** The error of a child job, without those in which Muster has brought it to the parents. */
-function unwrapped(error: object): object {
-  let inner = error;
-  for (let depth = 0; depth < maxDepth; depth += 1) {
-    const { name, code, cause } = fieldsOf(inner);
-    const isWrapper = name === 'JobError' || name === 'ScatterError' || (name === 'QueueError' && code === 'failed');
-    if (!isWrapper || !isObject(cause)) break;
-    inner = cause;
-  }
-  return inner;
 }
 
 /** Turns a line of `ctx.log` into what the queue keeps. */

@@ -66,8 +66,8 @@ const maxEnds = 10_000;
  * The state machine of one runner for one queue: it takes jobs, renews its lease, and kills jobs when that expires. Events update its state,
  * and `step` returns the effects for `Runner` to perform.
  *
- * A message with ends is answered at once, and further ends gather meanwhile. Only a message with nothing to say may be parked, and the next one
- * takes its place.
+ * A message with ends is answered at once, and further ends gather meanwhile. Only a message with nothing to say, or with the last ends, may be
+ * parked, and the next one takes its place.
  */
 export class RunnerCore {
   /** See `WorkMessage.dying`. */

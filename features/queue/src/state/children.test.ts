@@ -33,6 +33,26 @@ describe('A queued job that waits for its children', () => {
     },
   );
 
+  it("lends the slot of its key to another parent's child, since each may need the other's", async () => {
+    const bench = new Bench({ perKey: { concurrency: 1 } });
+    for (const key of ['ann', 'bob']) await bench.add('a', key, { key });
+    const runner = bench.runner();
+    const [ann, bob] = await runner.take();
+    await split(bench, ann!, ['for ann'], { key: 'bob' });
+    await split(bench, bob!, ['for bob'], { key: 'ann' });
+    expect((await runner.take()).map(argsOf).toSorted()).toEqual(['for ann', 'for bob']);
+  });
+
+  it('does not lend the slot of its key to a job that only a service waits for', async () => {
+    const bench = new Bench({ perKey: { concurrency: 1 } });
+    await bench.add('a', 'parent', { key: 'k' });
+    const runner = bench.runner();
+    await split(bench, (await runner.take())[0]!, ['child']);
+    void bench.queue.result(await bench.add('a', 'stranger', { key: 'k' }));
+    await bench.clock.settle();
+    expect((await runner.say({ minUrgency: 0.5 })).start.map(argsOf)).toEqual(['child']);
+  });
+
   it('runs a tree depth first, so that the waiting jobs stay few', async () => {
     const bench = new Bench({ concurrency: 1 });
     await bench.add('a');

@@ -150,3 +150,49 @@ it('A runner whose service shuts down gets only jobs that a caller waits for', a
   await bench.clock.settle();
   expect((await bench.runner().say({ minUrgency: 0.5 })).start.map(argsOf)).toEqual(['awaited']);
 });
+
+describe.each([...sources, undefined])('After a clock that ran ahead is corrected (restart: %s),', (source) => {
+  const rate = { max: 1, ms: 1_000 };
+  it.each([
+    ['the rate of the queue', { rate }, done()],
+    ['the rate of a key', { perKey: { rate } }, done()],
+    ['a hold of the queue', {}, { is: 'later', ms: 1_000, holds: 'queue' }],
+    ['a hold of a key', {}, { is: 'later', ms: 1_000, holds: 'key' }],
+  ] as const)('%s lasts as long as it should', async (_, options, outcome) => {
+    const bench = new Bench(options);
+    const runner = bench.runner();
+    bench.offset = 86_400_000;
+    await bench.add('a', 'first', { key: 'k' });
+    await runner.end((await runner.take())[0]!, outcome);
+    await bench.add('a', 'second', { key: 'k' });
+    bench.offset = 0;
+    if (source !== undefined) bench.restartFrom(source);
+    await bench.clock.pass(500);
+    expect(await runner.take()).toEqual([]);
+    await bench.clock.pass(1_000);
+    expect(await runner.take()).not.toEqual([]);
+  });
+});
+
+it('Jobs that wait for a retry keep their progress only up to a bound for all of them', async () => {
+  const bench = new Bench({ perNode: 600, backoff: { first: 60_000 } });
+  await bench.soon(Promise.all(Array.from({ length: 600 }, () => bench.queue.add('a'))));
+  const progress = packValue('x'.repeat(64_000), 'progress');
+  const starts = await bench.runner().take();
+  for (const { id, fence } of starts)
+    bench.owner.end({ id, fence, outcome: threw(), report: { progress, lines: [], count: 0 } });
+  for (const table of [bench.table, bench.replayed()]) {
+    const keeping = [...table.open.values()].filter(({ history }) => history?.progress !== undefined);
+    expect(keeping).toHaveLength(Math.floor(2 ** 25 / progress.length));
+  }
+});
+
+it('The message with the last end of a runner brings it the next job', async () => {
+  const bench = new Bench();
+  await bench.add('a');
+  const runner = bench.runner();
+  const { id, fence } = (await runner.take())[0]!;
+  const answer = runner.say({ holds: [], ended: [{ id, fence, outcome: done() }], wait: true });
+  await bench.add('a', 'next');
+  expect((await answer).start.map(argsOf)).toEqual(['next']);
+});

@@ -18,7 +18,7 @@ import { packFailure } from '../values.ts';
 import { Children } from './children.ts';
 import { noted, type Fact, type Finished } from './facts.ts';
 import { surplusOf } from './keeping.ts';
-import { isDelayed, isTimed, isTimedByCrash, historyOf, type Job } from './job.ts';
+import { isDelayed, isTimed, isTimedByCrash, historyOf, textBytesOf, type Job } from './job.ts';
 import { ReadyQueue } from './ready-queue.ts';
 import { Scheduler } from './scheduler.ts';
 import type { Settings } from './settings.ts';
@@ -49,6 +49,8 @@ const maxVisited = 5_000;
 const childRoom = 2;
 /** The memory for the errors and log lines of failed jobs, unless an eighth of `maxBytes` is more. */
 const maxFailedTextBytes = 128 * 2 ** 20;
+/** The memory for the log lines and progress of unfinished jobs. Beyond it, a job that goes back to wait loses its own. */
+const maxOpenTextBytes = 32 * 2 ** 20;
 
 /**
  * Decides which jobs of a queue are added, started, retried and removed. Each decision becomes a fact, which changes the table at once and
@@ -142,8 +144,8 @@ export class Core {
       if (instead === undefined && parent !== undefined) this.children.adopt(parent, id);
       return instead;
     }
-    if (!this.#isSameJob(known.name, job.job))
-      return { refused: 'id_taken', detail: `"${id}" is a job "${known.name}"` };
+    const clash = this.refuseId(job);
+    if (clash !== undefined) return clash;
     const isKept = this.table.families.parentOf.get(id) === parent;
     if (parent === undefined || (isOwnId && !isKept)) return id;
     const { finished, endedAt = 0 } = known.history ?? {};
@@ -151,6 +153,11 @@ export class Core {
     if (finished === 'failed' || (finished === 'cancelled' && !isKept)) this.retry(id, endedAt, now);
     this.children.adopt(parent, id);
     return id;
+  }
+
+  refuseId({ id, job }: NewJob): Refusal | undefined {
+    const name = this.table.find(id)?.name ?? job;
+    return this.#isSameJob(name, job) ? undefined : { refused: 'id_taken', detail: `"${id}" is a job "${name}"` };
   }
 
   #isSameJob(one: string, other: string): boolean {
@@ -268,7 +275,7 @@ export class Core {
         refused: 'full',
         detail: `the errors and log lines of ${failed.size} failed jobs take ${failed.textBytes} bytes`,
       };
-    const bytes = open.bytes + failed.bytes;
+    const bytes = open.bytes + failed.bytes - this.table.oversizeBytes;
     if (bytes + args.length - (replaced?.args.length ?? 0) <= room * maxBytes) return undefined;
     const share = failed.size === 0 ? '' : `; ${failed.size} failed jobs have ${failed.bytes} of them`;
     return {
@@ -381,13 +388,15 @@ export class Core {
     const job = this.table.open.get(id);
     if (job?.history?.run?.fence !== fence) return;
     if (report !== undefined) this.report(id, fence, report);
-    if (outcome.is === 'later' && outcome.holds !== undefined) this.#hold(job, outcome.holds, now + outcome.ms);
+    if (outcome.is === 'later' && outcome.holds !== undefined) this.#hold(job, outcome.holds, now + outcome.ms, now);
     const next = this.#nextState(job, outcome, now);
     const [result, error] = [
       'result' in outcome ? outcome.result : undefined,
       'error' in outcome ? outcome.error : undefined,
     ];
     const orphans = this.children.ending(job, ['end', id, now, outcome.is, next, result, error], now);
+    if (typeof next === 'number' && this.table.open.textBytes > maxOpenTextBytes && textBytesOf(job) > 0)
+      this.record(noted(['forget', id]));
     // This comes before the key is released, which would forget its position in the round robin.
     if (typeof next === 'number') this.#enqueue(job, now, true);
     else this.#enqueueSuccessor(job, now);
@@ -398,11 +407,11 @@ export class Core {
   }
 
   /** A job without a key has none to hold. */
-  #hold({ key }: Job, what: 'key' | 'queue', until: number): void {
+  #hold({ key }: Job, what: 'key' | 'queue', until: number, now: number): void {
     const { starts, keyStarts } = this.table;
-    if (what === 'queue' && until > (starts.holds.get('') ?? 0)) this.record(noted(['hold', undefined, until]));
-    if (what === 'key' && key !== undefined && until > (keyStarts.holds.get(key) ?? 0))
-      this.record(noted(['hold', key, until]));
+    if (what === 'queue' && until > starts.heldUntil('')) this.record(noted(['hold', undefined, until, now]));
+    if (what === 'key' && key !== undefined && until > keyStarts.heldUntil(key))
+      this.record(noted(['hold', key, until, now]));
   }
 
   /** How the job has finished, or when it is tried again. */
@@ -501,6 +510,8 @@ export class Core {
       const shared = hasOrphans ? [...table.uniques.values()].filter(({ length }) => length > 1) : [];
       for (const [first] of shared) this.#passOrphans(first?.unique, now);
     }
+    table.starts.rewind(now);
+    if (table.keyStarts.rewind(now)) this.readyQueue.reviewResting(now);
     table.keyStarts.forgetOld(now);
     // Entries that still count move from the front to the back. So each call is short, and every entry is visited eventually.
     let left = Math.min(table.reserved.size, maxVisited);

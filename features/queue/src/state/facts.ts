@@ -48,10 +48,12 @@ export type Note =
   /** A parent in another queue has finished. */
   | readonly [kind: 'release', parent: ParentName]
   /** No job of this key starts until then. Without a key: no job at all. */
-  | readonly [kind: 'hold', key: string | undefined, until: number]
+  | readonly [kind: 'hold', key: string | undefined, until: number, since: number]
   | readonly [kind: 'progress', id: string, value: Uint8Array]
   /** `count`: of all lines of the running attempt. */
-  | readonly [kind: 'lines', id: string, lines: readonly LogLine[], count: number];
+  | readonly [kind: 'lines', id: string, lines: readonly LogLine[], count: number]
+  /** The job loses its log lines and progress. */
+  | readonly [kind: 'forget', id: string];
 
 export const noted = (note: Note): Fact => ['names', [], note];
 

@@ -77,11 +77,12 @@ export const bytesOf = ({ args, carrier, history }: Job): number =>
 /** About what a failed job takes in memory beside its texts, so that the number of those is bounded too. */
 const failedBytes = 500;
 
-/** The memory that a finished job takes for its errors, log lines and progress. */
+/** The memory that a job takes for its log lines and progress, and once it has finished, for its errors. */
 export function textBytesOf({ history }: Job): number {
-  if (history?.finished === undefined) return 0;
+  if (history === undefined) return 0;
   const { finished, progress = '', logs, attempts } = history;
   let bytes = progress.length + bytesOfLines(logs) + (finished === 'failed' ? failedBytes : 0);
+  if (finished === undefined) return bytes;
   for (const { error } of attempts) if (error !== undefined) bytes += JSON.stringify(error).length;
   return bytes;
 }

@@ -2,6 +2,7 @@
 // `#settle` starts jobs, records the facts, and answers parked calls. Three kinds of calls are parked: polls of
 // runners, watchers of one job, and readers of events. A timer expires leases and parked calls.
 import { onAbort, type Entropy, type Timer } from '@muster/base';
+import { QueueError } from '../errors.ts';
 import { callerUrgency } from '../protocol.ts';
 import type {
   AddAnswer,
@@ -43,6 +44,8 @@ export interface QueueOwnerPort {
 /** A row of the inbox. `problem`: it cannot be read, and becomes a failed job. */
 export interface InboxJob extends NewJob {
   readonly problem?: string | undefined;
+  /** The id of the row, if it is not that of the job. */
+  readonly row?: string | undefined;
   /** It has failed under an earlier name of the queue, so hooks, logs and metrics have had it. */
   readonly wasReported?: boolean;
 }
@@ -59,6 +62,8 @@ type Watcher = Parked<PackedInfo | undefined> & WatchMessage;
 
 /** How often the queue checks leases, old jobs and parked messages. */
 const tickMs = 100;
+/** An idle runner's report of ends is answered at the first change or tick after this many ms, or with the next job. */
+const afterEndMs = 10;
 /** A watcher polls again after this many ms, so that it delays a draining node no longer. */
 const watchMs = 5_000;
 /** Events are kept for this many ms after the last request for them. */
@@ -127,8 +132,9 @@ export class QueueOwner {
       const taken = new Set(this.inboxTaken);
       const before = taken.size;
       for (const job of jobs) {
-        if (!taken.has(job.id) && !this.#fromInbox(job, wall)) break;
-        taken.add(job.id);
+        const { row = job.id } = job;
+        if (!taken.has(row) && !this.#fromInbox(job, wall)) break;
+        taken.add(row);
       }
       if (taken.size > before) this.#core.record(['inbox', [...taken]]);
       return this.inboxTaken;
@@ -144,6 +150,12 @@ export class QueueOwner {
   /** The service that inserted the row knows only its id, so that id must always lead to a job. */
   #fromInbox(job: InboxJob, now: number): boolean {
     const core = this.#core;
+    const clash = job.row === undefined ? undefined : core.refuseId(job);
+    if (job.row !== undefined && clash !== undefined) {
+      const { name, code, message } = new QueueError(clash.refused, clash.detail);
+      core.addFinished({ ...job, id: job.row }, 'failed', { name, code, message }, now);
+      return true;
+    }
     const instead = job.problem === undefined ? core.addOne(job, now) : undefined;
     if (job.problem !== undefined) core.addFinished(job, 'failed', { name: 'QueueError', message: job.problem }, now);
     if (typeof instead === 'string') {
@@ -281,10 +293,11 @@ export class QueueOwner {
     const request = this.#runners.hear(message, now);
     if (request === undefined) return Promise.resolve(this.#change(() => nothing));
     const { runner } = message;
-    const wait = message.wait && message.ended.length === 0;
+    // The next job is likely to come soon after an end, and then needs no further poll.
+    const parkMs = message.ended.length === 0 ? this.#runners.parkMs : afterEndMs;
     this.#endPoll(runner);
     return parked(signal, (resolve) => {
-      const poll: Poll = { request, resolve, until: wait ? now.monotonic + this.#runners.parkMs : -Infinity };
+      const poll: Poll = { request, resolve, until: message.wait ? now.monotonic + parkMs : -Infinity };
       this.#polls.set(runner, poll);
       this.#settle(now);
       return () => this.#polls.get(runner) === poll && this.#endPoll(runner);

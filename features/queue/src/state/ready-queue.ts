@@ -8,7 +8,7 @@ import type { RateWindow } from './rate-window.ts';
 interface Key {
   readonly name: string | undefined;
   running: number;
-  /** How many of those wait for other jobs. Urgent jobs may use their slots. */
+  /** How many of those wait for other jobs. Any job that a queued job waits for may use their slots: parents of two keys could otherwise block each other's children. */
   lent: number;
   /** The key with the lowest rank is next. A key gets the highest one when it starts a job. */
   rank: number;
@@ -31,7 +31,7 @@ interface Bucket {
 }
 
 function isHeld({ first }: Bucket, held: Key['held']): boolean {
-  return held === 'all' || (held === 'ordinary' && first.urgency === undefined);
+  return held === 'all' || (held === 'ordinary' && (first.urgency ?? 0) < 1);
 }
 
 function isBefore(a: Bucket, b: Bucket): boolean {
@@ -128,12 +128,18 @@ export class ReadyQueue {
       this.#undelay(job);
       this.add(job, now);
     }
-    for (let rest = this.#resting.first; rest !== undefined && rest.until <= now; rest = this.#resting.first) {
+    if ((this.#resting.first?.until ?? Infinity) <= now) this.reviewResting(now, now);
+  }
+
+  /** Checks the limits of the keys that rest until this time at most. */
+  reviewResting(now: number, until: number = Infinity): void {
+    const names: string[] = [];
+    for (let rest = this.#resting.first; rest !== undefined && rest.until <= until; rest = this.#resting.first) {
       this.#resting.remove();
       this.#rests.delete(rest.key);
-      const key = this.#keys.get(rest.key);
-      if (key !== undefined) this.#review(key, now);
+      names.push(rest.key);
     }
+    for (const key of names.flatMap((name) => this.#keys.get(name) ?? [])) this.#review(key, now);
   }
 
   /** The next job among those with these names. It stays until it has `started`. */

@@ -152,7 +152,7 @@ export class Runners {
       holds.filter((fence) => runOf(fence)?.gate === 'closed' && !waits.has(fence)),
     );
     const recalled = new Set(this.#recallsOf(request));
-    const isKeyHeld = (fence: number): boolean => (table.keyStarts.holds.get(jobs.get(fence)?.key ?? '') ?? 0) > now;
+    const isKeyHeld = (fence: number): boolean => table.keyStarts.heldUntil(jobs.get(fence)?.key ?? '') > now;
     const wanted = ready.filter(
       (fence) =>
         runOf(fence)?.gate === 'closed' && !runOf(fence)?.isCancelled && !recalled.has(fence) && !isKeyHeld(fence),

@@ -66,8 +66,8 @@ function* factsOf(table: Table): Generator<Fact> {
   for (const [runner, { node, holdMs }] of table.leases) yield ['lease', runner, node, holdMs];
   yield* table.reserved.values();
   for (const note of table.families.notes()) yield noted(note);
-  for (const until of table.starts.holds.values()) yield noted(['hold', undefined, until]);
-  for (const [key, until] of table.keyStarts.holds) yield noted(['hold', key, until]);
+  for (const { until, since } of table.starts.holds.values()) yield noted(['hold', undefined, until, since]);
+  for (const [key, { until, since }] of table.keyStarts.holds) yield noted(['hold', key, until, since]);
   for (const [sender, { serial, answer }] of table.senders) yield ['answered', sender, serial, answer];
   for (const [name, { form, last, ran }] of table.schedules) yield ['schedule', name, form, last, ran];
   for (const [name, spec] of table.specs) yield ['spec', name, spec];
@@ -129,8 +129,7 @@ function restorePiece(table: Table, { rows, bytes }: Piece): void {
   let at = 0;
   for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, history, carrier] of rows) {
     const args = typeof size === 'string' ? size : cut(at, (at += size));
-    const job = table.made(['add', id, name, key, priority, addedAt, runAt, '', retrying, unique, carrier]);
-    job.args = args;
+    const job = table.made(['add', id, name, key, priority, addedAt, runAt, '', retrying, unique, carrier], args);
     job.history = history && { ...history, result: history.result === undefined ? undefined : kept(history.result) };
     table.put(job, serial);
     if (history?.run === undefined) continue;

@@ -39,6 +39,8 @@ export class Table {
   readonly completed: JobList = new JobList();
   readonly failed: JobList = new JobList();
   cancelled = 0;
+  /** The bytes of failed jobs that would not fit into an empty queue. They must not keep it full. */
+  oversizeBytes = 0;
   /** Includes the `gated` jobs. */
   running = 0;
   /** Jobs that a node has claimed, and that have not begun. */
@@ -72,9 +74,11 @@ export class Table {
   logged = 0;
   /** Whether the log still has a large value of a removed job. */
   hasLeftovers = false;
+  readonly #maxBytes: number;
   readonly #texts: Map<string, string> = new Map();
 
-  constructor({ rate, perKey }: Pick<Settings, 'rate' | 'perKey'>) {
+  constructor({ rate, perKey, maxBytes }: Pick<Settings, 'rate' | 'perKey' | 'maxBytes'>) {
+    this.#maxBytes = maxBytes;
     this.starts = new RateWindow(rate);
     this.keyStarts = new RateWindow(perKey.rate);
   }
@@ -153,15 +157,21 @@ export class Table {
   }
 
   #note(note: Note): void {
-    if (note[0] === 'hold') (note[1] === undefined ? this.starts : this.keyStarts).holds.set(note[1] ?? '', note[2]);
-    else if (note[0] === 'progress' || note[0] === 'lines') this.#report(note);
+    if (note[0] === 'hold')
+      (note[1] === undefined ? this.starts : this.keyStarts).hold(note[1] ?? '', note[2], note[3]);
+    else if (note[0] === 'progress' || note[0] === 'lines' || note[0] === 'forget') this.#report(note);
     else this.families.apply(note);
   }
 
-  #report(note: Extract<Note, readonly ['progress' | 'lines', ...unknown[]]>): void {
-    const history = historyOf(this.#job(note[1]));
+  #report(note: Extract<Note, readonly ['progress' | 'lines' | 'forget', ...unknown[]]>): void {
+    const job = this.#job(note[1]);
+    const history = historyOf(job);
     const run = history.run as Run;
-    if (note[0] === 'progress') {
+    this.open.textBytes -= textBytesOf(job);
+    if (note[0] === 'forget') {
+      delete history.progress;
+      delete history.logs;
+    } else if (note[0] === 'progress') {
       history.progress = kept(note[2]) as string;
       this.logged += note[2].length / bytesPerJob;
       run.progresses = (run.progresses ?? 0) + 1;
@@ -170,9 +180,10 @@ export class Table {
       run.lines = note[3];
       this.logged += bytesOfLines(note[2]) / bytesPerJob;
     }
+    this.open.textBytes += textBytesOf(job);
   }
 
-  /** Creates a job that is in no list yet. `shared`: the arguments of the failed job, which it has in place of its own. */
+  /** Creates a job that is in no list yet. `shared`: arguments that are kept already, in place of those of the fact. */
   made([, id, name, key, priority, addedAt, runAt, value, retrying, unique, carrier]: Of<'add'>, shared?: Kept): Job {
     const job: Job = {
       id,
@@ -201,6 +212,7 @@ export class Table {
     list.set(job.id, job);
     list.bytes += bytesOf(job);
     list.textBytes += textBytesOf(job);
+    if (list === this.failed && job.args.length > this.#maxBytes) this.oversizeBytes += bytesOf(job);
     if (job.history?.finished === 'cancelled') this.cancelled += 1;
     if (job.unique === undefined || list !== this.open) return;
     this.uniques.set(job.unique, [...(this.uniques.get(job.unique) ?? []), job]);
@@ -211,6 +223,7 @@ export class Table {
     list.delete(job.id);
     list.bytes -= bytesOf(job);
     list.textBytes -= textBytesOf(job);
+    if (list === this.failed && job.args.length > this.#maxBytes) this.oversizeBytes -= bytesOf(job);
     if (job.history?.finished === 'cancelled') this.cancelled -= 1;
     if (job.unique === undefined || list !== this.open) return;
     const others = this.uniques.get(job.unique)?.filter((other) => other !== job) ?? [];

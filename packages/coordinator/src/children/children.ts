@@ -4,7 +4,7 @@
 import type { Clock } from '@muster/base';
 import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, Constants, RefHook } from '@muster/rexi';
-import { childVerbs, CloseCode, errorHook, gatheredCodec, maxStreams, ValueCodec } from '@muster/rexi';
+import { ancestorHandler, childVerbs, CloseCode, errorHook, gatheredCodec, maxStreams, ValueCodec } from '@muster/rexi';
 import { passingSole } from '@muster/store';
 import type { ActorName, ActorSender } from '../contract/actor-name.ts';
 import type { RequestOptions } from '../contract/options.ts';
@@ -206,6 +206,8 @@ export class Children {
   }
 
   #run(parent: Parent, { verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown {
+    if (verb === 'actor.call' && job === ancestorHandler)
+      return Descendants.of(parent.node, parent.counter)?.ancestorPart;
     const cast = parent.node.session.casts.get(parent.counter);
     args.context = cast?.context;
     args.isNested = cast?.leadsToNested !== false;

@@ -36,10 +36,13 @@ export class Descendants {
   static readonly #members: WeakMap<ClusterNode, Map<number, Descendants>> = new WeakMap();
   /** The descendants that may still run. */
   readonly open: Set<CastJob> = new Set();
+  /** The facts about itself that the ancestor has received. */
+  readonly ancestorPart: unknown;
   readonly #timing: Timing;
   #emptied: (() => void) | undefined;
 
-  constructor(timing: Timing) {
+  constructor(timing: Timing, ancestorPart: unknown) {
+    this.ancestorPart = ancestorPart;
     this.#timing = timing;
   }
 

@@ -121,7 +121,7 @@ export class DirectCast extends Ancestor implements CastHandler {
   }
 
   descendants(): Descendants {
-    return (this.#descendants ??= new Descendants(this.#incarnation));
+    return (this.#descendants ??= new Descendants(this.#incarnation, this.#spec.part));
   }
 
   #cast(job: string): void {

@@ -28,6 +28,12 @@ export const childVerbs = {
   'actor.stream': 'rows',
 } as const;
 
+/**
+ * The coordinator itself answers an `actor.call` of this handler: with the part of the queued job from which the caller descends, if
+ * any. One of 0.6 passes it on, so that it fails with `unknown_job`.
+ */
+export const ancestorHandler = '$ancestor';
+
 export type ChildVerb = keyof typeof childVerbs;
 
 /** The target actor. */

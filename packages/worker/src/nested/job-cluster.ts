@@ -172,6 +172,11 @@ export class JobCluster implements Caller {
     return this.#port.codec.unpack(bytes);
   }
 
+  /** Whether the job is a queued one, or descends from one. */
+  protected get isOfQueue(): boolean {
+    return this.#port.job?.isQueued === true;
+  }
+
   #value(wanted: ChildTarget, args: unknown, options: Options = {}): Promise<unknown> {
     let over = noop;
     const value = this.#valueOf(wanted, args, options).finally(() => over());

@@ -114,7 +114,8 @@ export class Exits {
   #conclude(job: Job, reason: Reason, data: Data, isLogged: boolean): void {
     const { code, detail, message, error } = reason;
     const thrown = decoded(error);
-    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued: job.kind.isBackground === true });
+    const isQueued = job.kind.isBackground === true || job.task.ofQueue === true;
+    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued });
     // Such a job throws only to have itself run again, later or for its rows.
     const isPostponed = code === 'job_failed' && verdict !== 'failed' && !job.isOwn;
     const isRedirected = code === 'maintenance' && verdict === 'own' && detail === 'elsewhere';
