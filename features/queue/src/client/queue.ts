@@ -242,7 +242,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     checkOptions(options, addRules, { of: 'add' });
     const [delay, at] = [options.delay && Math.max(0, options.delay), options.at];
     const fields = fieldsOf(options, 'add');
-    const { id, transaction } = options;
+    const { id } = options;
     const ids = id === undefined ? { id: this.#sender.newId() } : { id: String(id), isOwnId: true as const };
     return { ...ids, job, delay, at: at?.getTime(), ...fields };
   }
