@@ -140,6 +140,22 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
     expect(await folder.call('list')).toEqual(['a', 'b', 'c', 'd']);
   });
 
+  it.each([false, true])(
+    'a blob reaches an actor although its sender ends at once, with an error: %s',
+    async (fails) => {
+      const key = `posted ${fails}`;
+      await cluster.call('posts', { key, fails }).catch(() => undefined);
+      await expect.poll(() => cluster.actor('folder', key).call('list')).toEqual(['late', 'behind']);
+    },
+  );
+
+  it('a map sends items with a Uint8Array in batches', async () => {
+    const items = Array.from({ length: 8 }, (_, at) => Uint8Array.of(at));
+    const seen = (await cluster.map('refOf', items, { batch: 8 }).toArray()) as [string, string][];
+    expect(new Set(seen.map(([type]) => type))).toEqual(new Set(['Uint8Array']));
+    expect(new Set(seen.map(([, ref]) => ref)).size).toBeLessThan(items.length);
+  });
+
   it('a fan-out refuses a stream and takes a blob', async () => {
     const parts = { parts: [1, 2] };
     const stream = upload();
@@ -190,12 +206,40 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
   });
 });
 
+it('A durable actor takes and returns streams, and keeps its state over a restart', async () => {
+  const dataDir = testFolder('muster-streams-');
+  for (const hashes of [[hashOf(data)], [hashOf(data), hashOf(data)]]) {
+    await using cluster = await Cluster.start(jobs, { dataDir });
+    expect(await text((await cluster.actor('archive', 'a').call('add', upload())) as Readable)).toBe(hashes.join());
+  }
+});
+
+it('Jobs whose clients have stalled leave the only slot of a node to others', async () => {
+  const node = await lab.node('small', { jobs, args: ['--executors', '1'] });
+  const cluster = await lab.cluster([node.address]);
+  const download = (await cluster.call('endless', notesFile().notes)) as Readable;
+  const stalled = new PassThrough();
+  const hashed = cluster.call('hash', stalled);
+  expect(await cluster.call('echo', 1)).toBe(1);
+  stalled.end(data);
+  expect(await hashed).toBe(hashOf(data));
+  let bytes = 0;
+  for await (const chunk of download) if ((bytes += (chunk as Buffer).length) > 5_000_000) break;
+});
+
+it('Jobs in the process of their caller pass bytes on unchanged', async () => {
+  await using cluster = await Cluster.local({ jobs, nodes: 1, inline: true });
+  expect(hashOf(await buffer((await cluster.call('inlined', upload())) as Readable))).toBe(hashOf(data));
+});
+
 it.skipIf(lacksRelease(lastRelease))('A node of 0.6 gets a Buffer, and refuses blobs and streams', async () => {
   const old = join(testFolder('muster-streams-'), 'jobs.mjs');
   writeFileSync(old, 'export const type = async ({ bytes }) => bytes.constructor.name;');
   const node = await lab.node('old', { jobs: old, command: (await releasedBuild()).worker });
   const cluster = await lab.cluster([node.address]);
   expect(await cluster.call('type', { bytes: Uint8Array.of(1) })).toBe('Buffer');
+  const items = Array.from({ length: 4 }, () => ({ bytes: Uint8Array.of(1) }));
+  expect(await cluster.map('type', items, { batch: 4 }).toArray()).toEqual(items.map(() => 'Buffer'));
   for (const bytes of [new Blob(['a']), upload()])
     await expect(cluster.call('type', { bytes })).rejects.toMatchObject({
       code: 'version_mismatch',

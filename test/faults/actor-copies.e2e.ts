@@ -1,6 +1,9 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { holding, lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
 import type { LocalOptions, StartOptions } from 'muster';
 import { Cluster } from 'muster';
@@ -64,6 +67,22 @@ describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
     await expect(b.actor('pass', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
     const again = await start('a', { plainActors: 'shared' });
     expect(await callAll(again, 'cart', 'add')).toEqual(keys.map(() => 3));
+  });
+});
+
+describe.skipIf(lacksPostgres())('An actor at another copy', () => {
+  it('takes and returns streams, files and a Uint8Array', async () => {
+    const { start } = await service();
+    const [a, b] = [await start('a'), await start('b')];
+    const account = a.actor('account', await keyAt(b, 'account', 'b'));
+    const data = randomBytes(3_000_000);
+    const given = { stream: Readable.from([data]), file: new File(['a'], 'a.txt'), bytes: Uint8Array.of(1) };
+    const { stream, file, bytes } = (await account.call('echo', given)) as typeof given;
+    expect([file.name, await file.text(), bytes.constructor]).toEqual(['a.txt', 'a', Uint8Array]);
+    expect(data.equals(await buffer(stream))).toBe(true);
+    // A reader that leaves ends the handler's turn.
+    ((await account.call('echo', Readable.from([data]))) as Readable).destroy();
+    expect(await account.call('where')).toBe('b');
   });
 });
 

@@ -1,5 +1,6 @@
 import { checkpoint } from '@muster/workflow/jobs';
 import { Document } from '@muster/workflow';
+import { Readable } from 'node:stream';
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import type { JobContext } from './jobs.ts';
 import { actor, job } from './jobs.ts';
@@ -23,6 +24,15 @@ describe('The context of a unit test', () => {
     await expect(shout.run({ end: '!' }, testContext({ part: 1 }))).rejects.toThrow(TypeError);
     // @ts-expect-error -- so is the argument
     expect(await shout.run({ end: 1 }, ctx)).toBe('HEY1');
+  });
+
+  it('passes streams, files and bytes to a child job and back, and refuses a stream in an event', async () => {
+    const ctx = testContext({ jobs: { echo: async (value: unknown) => value } });
+    const given = { stream: Readable.from(['a']), file: new File(['b'], 'b.txt'), bytes: Uint8Array.of(1) };
+    const { stream, file, bytes } = (await ctx.cluster.call('echo', given)) as typeof given;
+    expect([await stream.toArray(), file.name, bytes.constructor]).toEqual([[Buffer.from('a')], 'b.txt', Uint8Array]);
+    expect(() => ctx.record(Readable.from([]))).toThrow('read it into a Buffer');
+    await expect(ctx.cluster.call('echo', stream)).rejects.toThrow('read already');
   });
 
   it('refuses what could not travel, and an option that it does not know', () => {

@@ -12,11 +12,13 @@ import {
   ValueCodec,
   kindsOf,
   verbsOf,
-  isAttachment,
+  Attachments,
+  Outflow,
+  withInflows,
   onlyBytes,
   withAttachments,
   withConversion,
-  type RefHook,
+  type Inflow,
 } from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals } from '@muster/worker';
@@ -103,8 +105,8 @@ interface Node {
   dataDir: string | undefined;
 }
 
-/** Copies a value as if it had travelled. `isLarge`: with the limits of arguments and results. */
-type Sent = <T>(value: T, isLarge?: boolean) => T;
+/** Copies a value as if it had travelled. */
+type Sent = <T>(value: T) => T;
 
 const absent = { trace: undefined, shard: undefined, queued: undefined, groupLevel: undefined, deadline: undefined };
 const defaults = { ref: 'test', node: 'test', key: 'test', isDryRun: false, attempt: 1, secrets: {} };
@@ -141,14 +143,9 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
   };
   const user = { title: 'a test', isKept: false, isOver: false };
   const codec = new ValueCodec({ refs: refHook(store) });
-  const callCodec = new ValueCodec({ refs: passingAttachments(refHook(store)) }).large();
   // As on a cluster, it is a copy, and throws for what cannot travel.
-  const stored: Sent = (value, isLarge = false) => {
-    const used = isLarge ? callCodec : codec;
-    return used.unpack(used.pack(value)) as typeof value;
-  };
-  const sent: Sent = (value, isLarge) =>
-    withConversion(true, () => withAttachments(onlyBytes, () => stored(value, isLarge)));
+  const stored: Sent = (value) => codec.unpack(codec.pack(value)) as typeof value;
+  const sent: Sent = (value) => withConversion(true, () => withAttachments(onlyBytes, () => stored(value)));
   const child = (): JobContext => contextOf({ signal, node: given.node ?? defaults.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
   let { tmpDir } = given;
@@ -162,7 +159,7 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
     },
     waitUntil: (promise) => void seen.lateWork.push(promise),
     store: { put: (value) => store.put(value), ref: (from) => store.ref(from) },
-    cluster: clusterOf(jobs, child, sent),
+    cluster: clusterOf(jobs, child, sent, codec.large()),
     log: (message, fields) => void seen.logs.push(sent({ message, ...(fields && { fields }) })),
     progress: (value: unknown) => void seen.progress.push(sent(value)),
     ping: () => undefined,
@@ -193,23 +190,38 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
   };
 }
 
-/** Blobs and streams reach a child in this process as they are. */
-function passingAttachments(refs: RefHook): RefHook {
-  const passed: Map<string, object> = new Map();
-  return {
-    ...refs,
-    encode(value) {
-      if (!isAttachment(value)) return refs.encode(value);
-      const key = `#${passed.size}`;
-      passed.set(key, value);
-      return key;
-    },
-    decode: (key) => passed.get(key) ?? refs.decode(key),
-  };
+/** The copy of arguments or of a result that the other side gets, with its blobs and streams. */
+async function carried(codec: ValueCodec, value: unknown): Promise<unknown> {
+  const attachments = new Attachments('streams');
+  const packed = withConversion(true, () => withAttachments(attachments, () => codec.pack(value)));
+  const outflows = attachments.streams.map((stream) => new Outflow(stream));
+  const filled = attachments.isUnread ? await attachments.fill(packed) : packed;
+  const inflows: Inflow[] = [];
+  const copy = withInflows(inflows, () => codec.unpack(filled));
+  outflows.forEach((outflow, at) => void pump(outflow, inflows[at] as Inflow));
+  return copy;
+}
+
+async function pump(outflow: Outflow, inflow: Inflow): Promise<void> {
+  inflow.onLeft = () => outflow.release();
+  try {
+    while (await inflow.wantsMore()) {
+      const { chunks, isLast } = await outflow.next();
+      inflow.add(Buffer.concat(chunks));
+      if (isLast) inflow.end();
+    }
+  } catch (error) {
+    inflow.fail(error as Error);
+  }
 }
 
 /** A fake `ctx.cluster` that calls and streams jobs in this process, and checks their schemas. Other methods throw. */
-function clusterOf(jobs: object | undefined, child: () => JobContext, sent: Sent): JobContext['cluster'] {
+function clusterOf(
+  jobs: object | undefined,
+  child: () => JobContext,
+  sent: Sent,
+  codec: ValueCodec,
+): JobContext['cluster'] {
   /** Returns the function that starts the job. */
   const prepare = async (name: string, args: unknown, isStream: boolean): Promise<() => unknown> => {
     const about = { job: name };
@@ -221,14 +233,15 @@ function clusterOf(jobs: object | undefined, child: () => JobContext, sent: Sent
       const is = job.stream ? 'a generator: it is streamed, not called' : 'a function: it is called, not streamed';
       throw new ClusterError('bad_options', `The job "${name}" is ${is}.`, about);
     }
-    const result = (await job.schema?.['~standard'].validate(sent(args, true))) ?? { value: sent(args, true) };
+    const value = await carried(codec, args);
+    const result = (await job.schema?.['~standard'].validate(value)) ?? { value };
     if (result.issues === undefined) return () => job.run(result.value, child());
     throw new ClusterError('invalid_args', `Invalid arguments for "${name}": ${result.issues[0]?.message}`, about);
   };
   async function call(name: string, args: unknown): Promise<unknown> {
     const start = await prepare(name, args, false);
     const fail = (error: unknown): never => failed(name, error, sent);
-    return sent(await Promise.resolve().then(start).catch(fail), true);
+    return carried(codec, await Promise.resolve().then(start).catch(fail));
   }
   async function* made(name: string, start: () => unknown): AsyncGenerator {
     try {

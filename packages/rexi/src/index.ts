@@ -173,14 +173,14 @@ export { firstRows, guard } from './value/guard.ts';
 export {
   Attachments,
   binaryHead,
-  isAttachment,
+  binaryIn,
   maxStreams,
   onlyBytes,
   withAttachments,
   withInflows,
 } from './value/attachments.ts';
 export type { Takes } from './value/attachments.ts';
-export { readableBy, withoutAttachments } from './value/older-peers.ts';
+export { batchReadableBy, readableBy, withoutAttachments } from './value/older-peers.ts';
 export { Inflow } from './flow/inflow.ts';
 export { Outflow } from './flow/outflow.ts';
 export type { ByteStream } from './flow/outflow.ts';

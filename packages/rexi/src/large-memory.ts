@@ -45,6 +45,17 @@ export class LargeMemory {
     return Buffer.from(memory);
   }
 
+  /** Like `Buffer.concat`. */
+  concat(pieces: readonly Uint8Array[]): Buffer {
+    const memory = this.take(pieces.reduce((sum, { length }) => sum + length, 0));
+    let used = 0;
+    for (const piece of pieces) {
+      memory.set(piece, used);
+      used += piece.length;
+    }
+    return memory.subarray(0, used);
+  }
+
   /** Moves the first `used` bytes into memory for at least `size`, and releases the old one. */
   grow(memory: Buffer, used: number, size: number, likely: number = size): Buffer {
     const other = this.take(size, likely);

@@ -1,15 +1,6 @@
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import type { BatchReply, MapPort, Settled } from '@muster/rexi';
-import {
-  batchPart,
-  keyOfItem,
-  hasAttachments,
-  MapStream,
-  noticesOf,
-  onlyBytes,
-  withAttachments,
-  withConversion,
-} from '@muster/rexi';
+import { batchPart, keyOfItem, MapStream, noticesOf, onlyBytes, withAttachments, withConversion } from '@muster/rexi';
 import { repeatable } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ByKey, CallOptions, MapOptions, QuorumOptions, RetryPolicy } from '../contract/options.ts';
@@ -83,9 +74,7 @@ export function mapItems(
     mayRepeat: (error) => isRefusal(error) || isRepeatable({ job }, {}, members.jobs),
     pack(item) {
       const pack = (): Buffer => withAttachments(onlyBytes, () => coordinator.codec.large().pack(item, 'args'));
-      const packed = repeatable(() => withConversion(true, pack));
-      // Inside a batch, it could not be rewritten for a node of 0.6.
-      return packed && hasAttachments(packed) ? undefined : packed;
+      return repeatable(() => withConversion(true, pack));
     },
     unpack: (item) => coordinator.codec.large().unpack(item),
     closed: coordinator.closed,

@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { ChildAnswer, Inflow, Outflow, StreamAsk, ValueCodec } from '@muster/rexi';
+import { addBallast, binaryIn, largeMemory } from '@muster/rexi';
 
 /** The answer to a job: its head, and a packed value, rows or bytes. */
 export interface ChildReply {
@@ -14,6 +15,8 @@ export class JobStreams {
   /** Those that the job writes. */
   readonly inflows: Inflow[] = [];
   protected readonly codec: ValueCodec;
+  /** The latest bytes of each outflow, in `largeMemory`. The next read shows that they have arrived. */
+  readonly #sent: Map<Outflow, Uint8Array> = new Map();
 
   constructor(codec: ValueCodec) {
     this.codec = codec;
@@ -55,12 +58,19 @@ export class JobStreams {
   async #read(outflow: Outflow | undefined): Promise<ChildReply> {
     if (outflow === undefined) throw new ClusterError('closed', 'The request of this stream is over.');
     const { chunks, isLast } = await outflow.next();
-    return { head: { is: 'piece', isLast }, body: Buffer.concat(chunks) };
+    const arrived = this.#sent.get(outflow);
+    if (arrived !== undefined) largeMemory.release(arrived);
+    const body = largeMemory.concat(chunks);
+    this.#sent.set(outflow, body);
+    return { head: { is: 'piece', isLast }, body };
   }
 
   async #write(inflow: Inflow | undefined, packed: Uint8Array, isLast: boolean): Promise<ChildReply> {
     if (inflow === undefined) return { head: { is: 'left' } };
-    const hasRoom = inflow.add(this.codec.unpack(packed) as Uint8Array);
+    const bytes = binaryIn(packed);
+    addBallast(bytes.length);
+    // A job in this process uses its memory again.
+    const hasRoom = inflow.add(largeMemory.has(bytes) ? Buffer.from(bytes) : bytes);
     if (isLast) this.written(inflow);
     return { head: { is: isLast || hasRoom || (await inflow.wantsMore()) ? 'piece' : 'left' } };
   }

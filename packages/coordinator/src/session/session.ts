@@ -6,7 +6,16 @@
 import type { Clock, ClusterError, Timer } from '@muster/base';
 import { ProtocolError } from '@muster/base';
 import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
-import { Channel, CloseCode, formatRef, hasAttachments, largeMemory, readableBy, surelyDeadAfter } from '@muster/rexi';
+import {
+  batchReadableBy,
+  Channel,
+  CloseCode,
+  formatRef,
+  isBatchPart,
+  largeMemory,
+  readableBy,
+  surelyDeadAfter,
+} from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { GuardianSupervisor } from '../guardian/guardian-supervisor.ts';
@@ -103,7 +112,9 @@ export class Session {
     const { clock, constants, guardian } = this.#options;
     const { channel } = this.#state;
     const peer = channel?.peer;
-    const spec = hasAttachments(given.args) ? { ...given, args: readableBy(peer, given.args) } : given;
+    const isBatch = parts.some(({ shard }) => isBatchPart(shard));
+    const args = isBatch ? batchReadableBy(peer, given.args) : readableBy(peer, given.args);
+    const spec = args === given.args ? given : { ...given, args };
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard: readableBy(peer, shard) }));

@@ -2,6 +2,11 @@
 export class SendOrder {
   #last: Promise<unknown> | undefined;
 
+  /** Resolves when the messages so far are on their way. Undefined: they are. */
+  get pending(): Promise<unknown> | undefined {
+    return this.#last;
+  }
+
   /** Returns what the next message must wait for, if anything. `reading`: its own blobs. */
   after(reading: Promise<void> | undefined): Promise<void> | undefined {
     if (this.#last === undefined && reading === undefined) return undefined;

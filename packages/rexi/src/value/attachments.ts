@@ -189,3 +189,8 @@ export function binaryHead(length: number): Buffer {
   head.writeUInt32BE(length, 1);
   return head;
 }
+
+/** The bytes of a packed value that begins with `binaryHead`, without a copy. */
+export function binaryIn(packed: Uint8Array): Uint8Array {
+  return packed.subarray(6);
+}

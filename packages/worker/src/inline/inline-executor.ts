@@ -1,5 +1,6 @@
 import { SerialMap } from '@muster/base';
 import type { Clock, HoldFacts } from '@muster/rexi';
+import { largeMemory } from '@muster/rexi';
 import { outside } from '../executor/job-contexts.ts';
 import type { Executor, ExecutorEvents, Task, Totals } from '../contract/executor.ts';
 import { jobOver } from '../wire/refusal.ts';
@@ -91,7 +92,9 @@ export class InlineExecutor implements Executor {
   }
 
   answer(request: number, ok: boolean, payload: Uint8Array): void {
-    this.#runtime.handle({ type: 'answer', request, ok, payload });
+    // The job keeps views of it, and the agent uses such memory again.
+    const own = largeMemory.has(payload) ? Buffer.from(payload) : payload;
+    this.#runtime.handle({ type: 'answer', request, ok, payload: own });
   }
 
   noted(task: number, taken: boolean): void {

@@ -3,17 +3,17 @@
 
 import { within } from '@muster/base';
 import type { ByteStream, ChildAnswer, ChildAsk, Clock, Inflow, ValueCodec } from '@muster/rexi';
-import { addBallast, binaryHead, HEADER, Outflow } from '@muster/rexi';
-import { joinAsk, splitAsk } from './chunks.ts';
+import { addBallast, binaryHead, HEADER, largeMemory, Outflow } from '@muster/rexi';
+import { joinLarge, splitAsk } from './chunks.ts';
 
 export interface StreamsPort {
   readonly codec: ValueCodec;
   ask(operation: 'ask' | 'ask-aside' | 'wait' | 'go-on', payload: Uint8Array): Promise<Uint8Array>;
-  /** With it, a job whose reader is slow lends its slot. */
+  /** With it, a job whose caller is slow lends its slot. */
   readonly clock?: Clock;
 }
 
-/** How long a write waits before its job lends its slot, in ms. The reader may be a job that needs one. */
+/** How long a read or write waits before its job lends its slot, in ms. The other end may be a job that needs one. */
 const lendsAfterMs = 250;
 
 const empty = new Uint8Array(0);
@@ -78,7 +78,7 @@ export class ByteStreams {
     });
     const fetchAll = async (): Promise<void> => {
       while (await inflow.wantsMore()) {
-        const { head, body } = await this.#ask({ do: 'read', request, stream });
+        const { head, body } = await this.#lending(this.#ask({ do: 'read', request, stream }));
         addBallast(body.length);
         inflow.add(body);
         if (head.is === 'piece' && head.isLast === true) inflow.end();
@@ -91,7 +91,6 @@ export class ByteStreams {
     for (let isOver = false; !isOver;) {
       const { chunks, isLast } = await outflow.next();
       const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
-      addBallast(bytes);
       const ask = { do: 'write', request: this.#request, stream, isLast } as const;
       const { head } = await this.#lending(this.#ask(ask, [header, binaryHead(bytes), ...chunks]));
       isOver = isLast || head.is === 'left';
@@ -115,7 +114,9 @@ export class ByteStreams {
     operation: 'ask' | 'ask-aside' = 'ask-aside',
   ): Promise<{ head: ChildAnswer; body: Uint8Array }> {
     const { codec } = this.#port;
-    const answer = splitAsk(await this.#port.ask(operation, joinAsk({ head: codec.pack(ask), body: empty }, body)));
+    const payload = joinLarge(codec.pack(ask), body);
+    const answer = splitAsk(await this.#port.ask(operation, payload));
+    largeMemory.release(payload);
     const head = codec.unpack(answer.head) as ChildAnswer;
     if (head.is === 'error') throw head.error;
     return { head, body: answer.body };

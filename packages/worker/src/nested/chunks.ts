@@ -1,6 +1,6 @@
 // Sends and fetches a child request or its answer in chunks, if it is too large for one message.
 import type { ChildAnswer, ChildAsk, ValueCodec } from '@muster/rexi';
-import { ClusterError, guard, valueLimits } from '@muster/rexi';
+import { ClusterError, guard, largeMemory, valueLimits } from '@muster/rexi';
 
 /**
  * Head and body of an `ask` or `answer` as one payload between agent and executor: the length of the head (u32), head,
@@ -11,11 +11,19 @@ export interface AskFrame {
   readonly body: Uint8Array;
 }
 
-/** `rest`: further pieces of the body. */
-export function joinAsk({ head, body }: AskFrame, rest: readonly Uint8Array[] = []): Uint8Array {
+export function joinAsk({ head, body }: AskFrame): Uint8Array {
+  return Buffer.concat([sizeOf(head), head, body]);
+}
+
+/** The same in `largeMemory`, for a body in any number of pieces. */
+export function joinLarge(head: Uint8Array, body: readonly Uint8Array[]): Uint8Array {
+  return largeMemory.concat([sizeOf(head), head, ...body]);
+}
+
+function sizeOf(head: Uint8Array): Uint8Array {
   const size = Buffer.allocUnsafe(4);
   size.writeUInt32BE(head.length);
-  return Buffer.concat([size, head, body, ...rest]);
+  return size;
 }
 
 /** @throws RangeError for invalid bytes */

@@ -107,6 +107,24 @@ describe('The order and the equality of values', () => {
     expect(compareNumeric('1e999999999', 'Infinity')).toBe(-1);
   });
 
+  it('are the same if they have the same bytes, as a Buffer or a Uint8Array', () => {
+    const [buffer, bytes] = [Buffer.of(1, 2), Uint8Array.of(1, 2)];
+    expect([isSameValue(buffer, bytes), textOf([bytes]), textOfValue({ bytes })]).toEqual([
+      true,
+      textOf([buffer]),
+      textOfValue({ bytes: buffer }),
+    ]);
+    expect(
+      over(
+        [
+          [buffer, { id: buffer }],
+          [bytes, { id: bytes }],
+        ],
+        distinct(same<object>),
+      ),
+    ).toBe(2);
+  });
+
   it('keep the keys and hashed texts of released nodes', () => {
     const key = ['a"', 1.5, -0, 1e21, true, null];
     expect([textOf(key), textOfValue(key)]).toEqual([JSON.stringify(key), JSON.stringify(key)]);

@@ -183,7 +183,11 @@ export function textOfValue(value: unknown): string {
 export function hashedTextOf(value: unknown): string {
   if (Array.isArray(value)) return `[${Array.from(value, hashedTextOf).join()}]`;
   if (typeof value !== 'object' || types.isDate(value)) return textOfValue(value ?? null);
-  return isLostInJson(value) ? textOfValue(value) : JSON.stringify(value);
+  return isLostInJson(value) ? textOfValue(value) : JSON.stringify(value, bytesAsBuffer);
+}
+
+function bytesAsBuffer(_key: string, value: unknown): unknown {
+  return types.isUint8Array(value) ? Buffer.from(value).toJSON() : value;
 }
 
 function isLostInJson(value: unknown): boolean {

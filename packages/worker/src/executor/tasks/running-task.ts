@@ -208,7 +208,7 @@ export abstract class RunningTask implements HostedTask {
   lose(lost: Failure | Thrown): void {
     // The end of a resident must not overtake the outcome of its job.
     if (this.state === 'ended') return this.#reportOutcome();
-    this.#reportFailure(lost);
+    this.#end(this.#failed(lost));
     this.#signal(new ClusterError('executor_lost', lost.message));
     this.unwind();
   }
@@ -237,12 +237,12 @@ export abstract class RunningTask implements HostedTask {
   }
 
   protected fail(failure: Failure | Thrown): void {
-    this.#reportFailure(failure);
+    this.finish(this.#failed(failure));
   }
 
-  #reportFailure(failure: Failure | Thrown): void {
+  #failed(failure: Failure | Thrown): FromExecutor {
     if ('keys' in failure) this.keepObjects(failure.keys);
-    this.finish({ type: 'failed', task: this.id, ...failure });
+    return { type: 'failed', task: this.id, ...failure };
   }
 
   /** The job has passed on these objects outside its rows and value. They outlive it like those. */
@@ -272,8 +272,14 @@ export abstract class RunningTask implements HostedTask {
     if (hasDropped) this.report({ is: 'lines', lines: this.recentLines() });
   }
 
-  /** Reports the end, once. */
+  /** Reports the end, once. Messages to actors outlive their job, so those whose blobs are being read leave first. */
   protected finish(message: FromExecutor): void {
+    const sending = this.state === 'open' ? this.context.sending : undefined;
+    if (sending === undefined) this.#end(message);
+    else void sending.then(() => this.#end(message));
+  }
+
+  #end(message: FromExecutor): void {
     // Resources that a handler has started belong to its actor once it has ended, however late.
     this.#mutedAt = Infinity;
     if (this.state === 'ended') return;

@@ -15,6 +15,7 @@ import { carrierFrom } from './task-span.ts';
  */
 export class TaskCluster {
   readonly cluster: JobCluster;
+  readonly sendOrder: SendOrder = new SendOrder();
   /** Aborted shortly before a drain kills the job. */
   readonly drained: AbortController = new AbortController();
   /**
@@ -47,7 +48,7 @@ export class TaskCluster {
       holds: task.resident?.heldBy(task),
       escorts: this.#pins,
       attaches: context.attaches,
-      sendOrder: new SendOrder(),
+      sendOrder: this.sendOrder,
       streams: this.#streams,
       ask: (operation, payload) =>
         task.state === 'ended'

@@ -217,6 +217,11 @@ export class TaskContext implements JobContext {
     return (this.#cluster ??= new TaskCluster(this.#task, Cluster)).cluster as unknown as JobContext['cluster'];
   }
 
+  /** Resolves when its messages to actors have left. Undefined: none waits for a blob. */
+  get sending(): Promise<unknown> | undefined {
+    return this.#cluster?.sendOrder.pending;
+  }
+
   /** The byte streams in its arguments and its result. */
   streams(): ByteStreams {
     const task = this.#task;

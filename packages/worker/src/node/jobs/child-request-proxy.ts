@@ -2,7 +2,7 @@ import type { AskAnswer, ChildAsk, Message } from '@muster/rexi';
 import { ClusterError, guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/chunks.ts';
-import { joinAsk, splitAsk } from '../../nested/chunks.ts';
+import { joinLarge, splitAsk } from '../../nested/chunks.ts';
 import type { AskOperation } from '../../nested/child-call.ts';
 import type { Job } from './job.ts';
 import { exclusiveKeyOf } from '../../contract/exclusive-refs.ts';
@@ -52,7 +52,7 @@ export class ChildRequestProxy {
   }
 
   /**
-   * Forwards a request of the job, and resolves with the answer.
+   * Forwards a request of the job, and resolves with the answer, which the caller releases in `largeMemory`.
    * @throws InvalidMessage for an invalid payload, after which the executor is killed.
    */
   ask(job: Job, operation: Operation, payload: Uint8Array): Promise<Uint8Array> {
@@ -87,7 +87,7 @@ export class ChildRequestProxy {
     const open = this.#open.get(id);
     if (open === undefined) return; // The job has ended.
     this.#forget(id, open.job.task.id);
-    const answer = joinAsk({ head, body });
+    const answer = joinLarge(head, [body]);
     if (!open.waits) return open.resolve(answer);
     void this.#options.resume(open.job).then(() => open.resolve(answer));
   }

@@ -1,9 +1,10 @@
-import { guard, largeLimits, ValueCodec, valueLimits } from '@muster/rexi';
+import { guard, largeLimits, largeMemory, ValueCodec, valueLimits } from '@muster/rexi';
 import { soleMark } from '@muster/store';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../contract/executor.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { checkNotice } from '../../wire/notice.ts';
+import { isAsk } from './child-request-proxy.ts';
 import { jobOver, packRefusal } from '../../wire/refusal.ts';
 import type { Report } from '../../wire/report.ts';
 import type { Job, JobState } from './job.ts';
@@ -115,7 +116,10 @@ export class JobEvents implements ExecutorEvents {
     // A dying job could create objects that nobody would release.
     if (!this.#isAlive() && this.#job.stillAsks === undefined) return executor?.answer(request, false, jobOver);
     this.#jobs.port.operate(this.#job, operation, payload).then(
-      (answer) => executor?.answer(request, true, answer),
+      (answer) => {
+        executor?.answer(request, true, answer);
+        if (isAsk(operation)) largeMemory.release(answer);
+      },
       (error: unknown) => executor?.answer(request, false, packRefusal(error)),
     );
   }
