@@ -76,3 +76,22 @@ it('Progress and log lines arrive while their job blocks, and before it crashes'
   );
   expect(output).toContain('executor_lost last words');
 });
+
+it(
+  'A queue runs its perNode jobs at once, although calls that only wait get four processes for each CPU',
+  slow,
+  async () => {
+    const jobs = `import { queue } from 'muster/queue';
+    export const meetings = queue({ perNode: 20 });
+    export async function meet(n) {
+      writeFileSync('here ' + n, '');
+      for (let other = 0; other < 20; other++) await whenThere('here ' + other);
+    }`;
+    const { output } = await new Project(jobs).run(
+      `const meet = async (_, n) => (await cluster.queue('meetings').jobs.meet.add(n)).result();
+    console.log((await Promise.all(Array.from({ length: 20 }, meet))).length);
+    await cluster.close();`,
+    );
+    expect(output.trim()).toBe('20');
+  },
+);
