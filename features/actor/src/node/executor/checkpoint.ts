@@ -1,7 +1,7 @@
 // Copies a durable actor's state in memory, so that the changes of a failed message can be undone without a restart,
 // and a message that has changed nothing is recognized without packing the state.
 
-import { bytesOf, childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
+import { bytesOf, childrenOf, entriesOf, refill, sortOf, strayKeysOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 
 /**
@@ -13,6 +13,8 @@ export class Checkpoint {
   isWhole = true;
   readonly #objects: object[] = [];
   readonly #copies: object[] = [];
+  /** `record[name] = value` replaces the prototype if the name is `__proto__`. */
+  readonly #prototypes: (object | null)[] = [];
 
   constructor(objects: Iterable<object> = []) {
     for (const object of objects) this.add(object);
@@ -39,6 +41,7 @@ export class Checkpoint {
     else {
       this.#objects.push(object);
       this.#copies.push(copy);
+      this.#prototypes.push(Reflect.getPrototypeOf(object));
     }
   }
 
@@ -48,16 +51,23 @@ export class Checkpoint {
     return (
       this.isWhole &&
       this.#objects[0] === state &&
-      this.#objects.every((object, at) => isSame(object, copies[at] as object))
+      this.#objects.every(
+        (object, at) => Reflect.getPrototypeOf(object) === this.#prototypes[at] && isSame(object, copies[at] as object),
+      )
     );
   }
 
   restore(): void {
-    for (const [at, object] of this.#objects.entries()) restore(object, this.#copies[at] as object);
+    for (const [at, object] of this.#objects.entries()) {
+      Reflect.setPrototypeOf(object, this.#prototypes[at] ?? null);
+      restore(object, this.#copies[at] as object);
+    }
   }
 }
 
 function copyOf(object: object): object | undefined {
+  // A state with `snapshot` may have them, and `restore` would delete them.
+  if (strayKeysOf(object).length > 0) return undefined;
   switch (sortOf(object)) {
     case 'record':
     case 'instance':
@@ -102,6 +112,7 @@ function sizeOf(object: object): number {
 function restore(object: object, copy: object): void {
   if (isSame(object, copy)) return;
   const sort = sortOf(object);
+  for (const key of strayKeysOf(object, sort)) Reflect.deleteProperty(object, key);
   if (sort === 'date') (object as Date).setTime((copy as Date).getTime());
   else if (sort === 'bytes') (copy as Buffer).copy(bytesOf(object));
   else refill(object, entriesOf(copy));
@@ -113,6 +124,7 @@ function isSame(object: object, copy: object): boolean {
   if (sort === 'bytes') return bytesOf(object).equals(copy as Buffer);
   if (sort === 'record' || sort === 'instance') return hasSameFields(object as Fields, copy as Fields);
   if (sort === 'list') return isSameList(object as unknown[], copy as unknown[]);
+  if (strayKeysOf(object, sort).length > 0) return false;
   const keysOf = (map: object): unknown[] => (sort === 'map' ? [...Map.prototype.keys.call(map)] : []);
   return isSameList(keysOf(object), keysOf(copy)) && isSameList([...childrenOf(object)], [...childrenOf(copy)]);
 }

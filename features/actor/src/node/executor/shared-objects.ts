@@ -1,4 +1,4 @@
-import { childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
+import { childrenOf, entriesOf, refill, sortOf, strayKeysOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 
 // Preserves object identity in a stored state. A packed value is a tree, so an object that two paths lead to is in it
@@ -8,8 +8,18 @@ import { isObject } from './state-fingerprint.ts';
 // repetition and the first occurrence. Each is stored as the difference to the link before, so that a new object
 // changes few bytes.
 
-/** The links of a serializable value, and each of its objects that can change. Dates and frozen objects get no links. */
-export function survey(value: unknown): { readonly links: readonly number[]; readonly objects: Iterable<object> } {
+interface Survey {
+  /** Dates and frozen objects get none. */
+  readonly links: readonly number[];
+  /** Each object that can change. */
+  readonly objects: Iterable<object>;
+  /** A Map or Set that has properties. */
+  readonly stray: object | undefined;
+}
+
+/** Visits each object of a serializable value once. */
+export function survey(value: unknown): Survey {
+  let stray: object | undefined;
   const numbers = new Map<object, number>();
   const links: number[] = [];
   let count = 0;
@@ -26,6 +36,7 @@ export function survey(value: unknown): { readonly links: readonly number[]; rea
       lastFirst = first;
       return;
     }
+    if (strayKeysOf(object, sort).length > 0) stray ??= object;
     if (sort === 'record') visitFields(object as Record<string, unknown>);
     else for (const child of childrenOf(object, sort)) if (isObject(child)) visit(child);
   };
@@ -37,7 +48,7 @@ export function survey(value: unknown): { readonly links: readonly number[]; rea
     }
   };
   if (isObject(value)) visit(value);
-  return { links, objects: numbers.keys() };
+  return { links, objects: numbers.keys(), stray };
 }
 
 /** Joins the objects of an unpacked value again, in place. */

@@ -47,6 +47,11 @@ function classesOf(prototype: object): unknown[] {
     : [Object.hasOwn(prototype, 'constructor') ? prototype.constructor : '', ...classesOf(parent)];
 }
 
+/** The properties that were set on a Map or Set, as by `map[key] = value`. No stored form has them. */
+export function strayKeysOf(object: object, sort: Sort = sortOf(object)): readonly string[] {
+  return sort === 'map' || sort === 'set' ? Object.keys(object) : none;
+}
+
 const none: readonly never[] = [];
 
 /**

@@ -135,3 +135,16 @@ it('A large plain state has the bytes that the general codec writes, also after 
   stored.pack(rows.toReversed());
   expect(bytes.equals(codec.packSnapshot(codec.snapshot(rows)))).toBe(true);
 });
+
+it.each([
+  ['a prototype', 'record', '__proto__', /state\.record/],
+  ['a property of a Map', 'map', 'sku', /state\.map\.sku cannot be saved/],
+  ['a property of a Set', 'set', 'sku', /state\.set\.sku cannot be saved/],
+] as const)('An assignment that sets %s is refused, and undone in place', (_, part, key, message) => {
+  const stored = new StoredState(codec, options);
+  const state = mixed();
+  stored.begin(state);
+  Reflect.set(state[part], key, { quantity: 1 });
+  expect(() => stored.changeOf(state)).toThrow(message);
+  expect([stored.undo(state), stored.changeOf(state)]).toEqual([true, undefined]);
+});
