@@ -59,6 +59,8 @@ export interface RunRequest {
   readonly before: readonly [];
   /** The engine does not need the function's return value. */
   readonly dropsValue?: boolean;
+  /** The engine has not asked the checkpoint's `check`, since it knows of none. */
+  readonly isUnchecked?: boolean;
   readonly secrets?: Readonly<Record<string, string>>;
   /** If it fails, it says so in a notice and waits to be killed. Work that it has begun must not go on beside what undoes it. */
   readonly awaitsKill?: boolean;

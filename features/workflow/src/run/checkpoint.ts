@@ -9,6 +9,7 @@ import { job } from '@muster/worker/jobs';
 import type { Code, LoadedFiles } from '../code/code-hash.ts';
 import { callerFile, rememberSource, textHash } from '../code/text-hash.ts';
 import type { CodePrint } from '../plan/changes.ts';
+import { bad } from '../plan/registration.ts';
 import type { CheckpointContext, LinesRequest, RunRequest, Spoiling } from './attempt.ts';
 import { linesOf, perform, textOf } from './attempt.ts';
 import type { Reporting } from './reports.ts';
@@ -131,7 +132,11 @@ export function checkpoint(
       await code?.files.hold?.();
       const runsScripts = loaded !== undefined && code?.runsScripts(loaded.name) === true;
       const outcome = await perform(
-        work as (args: unknown, ctx: CheckpointContext) => unknown,
+        (args, context) => {
+          const problem = request.isUnchecked === true ? problemOf(check, args) : undefined;
+          if (problem !== undefined) throw bad(`the arguments of "${request.attempt.checkpoint}": ${problem}`);
+          return work(args as never, context);
+        },
         { ...request, timeout: Math.min(request.timeout ?? Infinity, limits?.wall || Infinity) },
         ctx,
         runsScripts,

@@ -21,7 +21,10 @@ const timeoutMs = 30_000;
 export type DescriptionCache = Map<string, Description>;
 
 const cachesOfHandles: WeakMap<EngineCluster, { release: string; cache: DescriptionCache }> = new WeakMap();
-/** Shared by the jobs of an executor, which takes no more of them once its node has other code. */
+/**
+ * Shared by the jobs of an executor, which takes no more of them once its node has other code. A job that runs across a
+ * reload may read an old description, so its steps are told to apply a `check` that they have gained.
+ */
 const cacheOfJobs: DescriptionCache = new Map();
 
 /** The descriptions of the code that the nodes have now. Undefined: their releases differ, or are unknown. */
@@ -47,6 +50,8 @@ export interface Described {
   readonly codeOf: Known['codeOf'];
   /** Compensations that the run has recorded, and that are no checkpoints. */
   readonly missing: ReadonlySet<string>;
+  /** The jobs whose description came from the cache. */
+  readonly unchecked: ReadonlySet<string>;
 }
 
 /** @throws EngineError `bad_options` for a job that is no checkpoint, and for wrong arguments; then nothing runs */
@@ -67,6 +72,7 @@ export async function describe(options: Describing): Promise<Described> {
   const begun = [...(facts.leftovers?.begun ?? []), ...facts.completed.flatMap(({ undo }) => undo ?? [])];
   const jobs = new Set([...needs.keys(), ...begun.flatMap(({ compensate }) => compensate ?? [])]);
   const found = new Map<string, Description>();
+  const unchecked = new Set<string>();
   // One at a time: each process that answers has to parse the jobs module.
   for (const job of jobs) {
     const own = users.get(job) ?? [];
@@ -74,6 +80,7 @@ export async function describe(options: Describing): Promise<Described> {
     // Only a comparison with completed steps needs the very latest code: a step records the code that has run it.
     const cached = facts.completed.length + begun.length === 0 ? cache?.get(job) : undefined;
     const isEnough = cached?.isUnchecked === true && cached.parsed !== undefined;
+    if (isEnough) unchecked.add(job);
     const description = isEnough ? cached : await descriptionOf(options, job, args);
     if (description !== undefined) cache?.set(job, { ...description, problems: [] });
     if (description === undefined && needs.has(job))
@@ -90,6 +97,7 @@ export async function describe(options: Describing): Promise<Described> {
       return { code, parsed, version };
     },
     missing: new Set([...jobs].filter((job) => !found.has(job))),
+    unchecked,
   };
 }
 

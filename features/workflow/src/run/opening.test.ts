@@ -55,6 +55,14 @@ it('Code is described again after a reload, and each time while releases differ'
   }
 });
 
+it('A step that has gained a check since it was described does not run with wrong arguments', async () => {
+  const { here, engineOf } = await warm();
+  const ran: unknown[] = [];
+  here.load({ one: checkpoint((args) => ran.push(args), { check: () => 'not so' }) });
+  await expect(engineOf('second').execute().done).rejects.toThrow('not so');
+  expect(ran).toEqual([]);
+});
+
 it('The arguments of each run are checked before anything is recorded', async () => {
   const { engineOf } = await warm({ check: (args: number) => (args === 2 ? 'not two' : undefined) });
   await expect(engineOf('second', 2).execute().done).rejects.toThrow('not two');

@@ -46,6 +46,8 @@ export interface WorkflowRunnerOptions {
   readonly mayHaveRead: ReadonlySet<string>;
   /** Recorded compensations that no node has. */
   readonly missing: ReadonlySet<string>;
+  /** The jobs that have not seen their arguments yet. */
+  readonly unchecked: ReadonlySet<string>;
   readonly resources: ReadonlyMap<string, ResourceOptions>;
   readonly secrets: RunRequest['secrets'];
   readonly isDryRun: boolean;
@@ -236,6 +238,7 @@ export class WorkflowRunner {
         before: [],
         dropsValue,
         awaitsKill: isOutside,
+        ...(checkpoints.get(checkpoint)?.job === job && this.#options.unchecked.has(job) && { isUnchecked: true }),
         ...(timeout < Infinity && { timeout }),
         ...(secrets && { secrets }),
       },
