@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { PassThrough, Readable } from 'node:stream';
+import { PassThrough, Readable, Writable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
@@ -91,6 +91,11 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
       await until('the job was aborted', () => noted() === 'aborted');
     });
 
+    it('gets all bytes of an upload that has another listener', async () => {
+      const stream = Readable.from([data.subarray(0, 10), data.subarray(10)]).on('data', () => undefined);
+      expect(await call('hash', stream)).toBe(hashOf(data));
+    });
+
     it('releases its input when it fails', async () => {
       const stream = endless();
       await expect(call('refuses', stream)).rejects.toThrow('no PDF');
@@ -156,6 +161,16 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
     expect(new Set(seen.map(([, ref]) => ref)).size).toBeLessThan(items.length);
   });
 
+  it('an upload that is also piped elsewhere waits for its job', async () => {
+    const stream = endless();
+    const failure = cluster.call('stalls', { stream, notes: notesFile().notes }).catch(() => undefined);
+    stream.pipe(new Writable({ write: (_chunk, _encoding, done) => void setImmediate(done) }));
+    await until('the job reads', () => stream.made > 1_000_000);
+    await throughout('the upload waits', 300, () => stream.made < 6_000_000);
+    stream.destroy(new Error('reset'));
+    await failure;
+  });
+
   it('a fan-out refuses a stream and takes a blob', async () => {
     const parts = { parts: [1, 2] };
     const stream = upload();
@@ -171,6 +186,9 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
     const read = upload();
     await buffer(read);
     await expect(cluster.call('hash', { read })).rejects.toThrow(/args\.read .* read already/);
+    const peeked = upload();
+    await peeked[Symbol.asyncIterator]().next();
+    await expect(cluster.call('hash', peeked, { timeout: 10_000 })).rejects.toThrow('another reader');
     await expect(cluster.call('hash', Readable.from([{}]))).rejects.toThrow('must have bytes or text');
     await expect(cluster.put(new PassThrough())).rejects.toThrow('read it into a Buffer');
   });
@@ -196,6 +214,11 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
     } finally {
       server.close().closeAllConnections();
     }
+  });
+
+  it('a Response takes plain bytes, and tells their length', async () => {
+    const response = await bytesResponse(cluster.call('echo', Uint8Array.of(97)) as Promise<Uint8Array>);
+    expect([response.headers.get('content-length'), await response.text()]).toEqual(['1', 'a']);
   });
 
   it('a Response ends its job when its body is cancelled', async () => {

@@ -1,9 +1,10 @@
-// The bytes that `muster/http` accepts from a job: a stream, a blob or a file.
+// The bytes that `muster/http` accepts from a job: a stream, a blob, a file or a buffer.
 import { badOptions, isObject, shown } from '@muster/base';
 import { Readable } from 'node:stream';
+import { types } from 'node:util';
 
-/** A Node stream, a web stream, a `Blob` or a `File`. */
-export type Bytes = Readable | ReadableStream<Uint8Array> | Blob;
+/** A Node stream, a web stream, a `Blob`, a `File`, a `Buffer` or a `Uint8Array`. */
+export type Bytes = Readable | ReadableStream<Uint8Array> | Blob | Uint8Array;
 
 /** Reads bytes as the chunks of a response body. */
 export class BytesBody {
@@ -12,9 +13,10 @@ export class BytesBody {
   readonly #chunks: AsyncIterator<Uint8Array | string, undefined>;
 
   /** @throws ClusterError `bad_options` */
-  constructor(bytes: Bytes) {
+  constructor(given: Bytes) {
+    const bytes = types.isUint8Array(given) ? new Blob([given]) : given;
     if (!isObject(bytes) || !['pipe', 'getReader', 'stream'].some((method) => method in bytes))
-      throw badOptions(`Bytes are a Readable, a ReadableStream, a Blob or a File; got ${shown(bytes)}.`);
+      throw badOptions(`Bytes are a Readable, a ReadableStream, a Blob, a File or a Uint8Array; got ${shown(bytes)}.`);
     const stream = 'arrayBuffer' in bytes ? bytes.stream() : bytes;
     this.headers = 'arrayBuffer' in bytes ? headersOf(bytes) : { 'content-type': anyType };
     this.#stream = 'pipe' in stream ? stream : Readable.fromWeb(stream as never);

@@ -27,7 +27,10 @@ export function isWebStream(value: object): value is ReadableStream<unknown> {
 
 /** Whether the stream has another reader, or had one until its end. */
 export function isUsed(stream: ByteStream): boolean {
-  return taken.has(stream) || (isWebStream(stream) ? stream.locked : stream.readableEnded);
+  return (
+    taken.has(stream) ||
+    (isWebStream(stream) ? stream.locked : stream.readableEnded || stream.listenerCount('readable') > 0)
+  );
 }
 
 /** The sending end of a byte stream. From the first `next` on, it reads the stream up to a window ahead. */
@@ -46,6 +49,9 @@ export class Outflow {
     this.#stream = isWebStream(stream)
       ? Readable.fromWeb(stream as never, { objectMode: true, highWaterMark: 1 })
       : stream;
+    // Another listener or a `pipe` may make it flow before the first `next`, or beyond a window.
+    if (this.#stream.readableFlowing !== true) this.#stream.pause();
+    this.#stream.on('data', this.#add).on('resume', this.#pauseIfFull);
     finished(this.#stream, { writable: false }, (error) => {
       // A request of HTTP/2 that its client has aborted ends as if it were whole.
       const isCutOff = Reflect.get(stream, 'aborted') === true;
@@ -55,7 +61,7 @@ export class Outflow {
 
   /** Returns at most a window, and no bytes only at the end. One call at a time. @throws the error of the stream */
   async next(): Promise<Portion> {
-    if (!this.wasRead && this.#end === undefined) this.#stream.on('data', this.#add).resume();
+    if (!this.wasRead && this.#end === undefined) this.#stream.resume();
     this.wasRead = true;
     if (this.#bytes === 0 && this.#end === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
     // What comes within this turn of the event loop shares the message.
@@ -73,7 +79,7 @@ export class Outflow {
     if (this.#end === 'ended' && this.#bytes === 0) return;
     this.#end = undefined;
     this.#settle(new ClusterError('closed', 'The stream was released.'));
-    this.#stream.off('data', this.#add);
+    this.#stream.off('data', this.#add).off('resume', this.#pauseIfFull);
     // To destroy an HTTP request would close the connection that its response needs.
     const isRequest = 'httpVersion' in this.#stream && typeof Reflect.get(this.#stream, 'method') === 'string';
     if (isRequest) this.#stream.resume();
@@ -90,8 +96,12 @@ export class Outflow {
     if (bytes.length === 0) return;
     this.#chunks.push(bytes);
     this.#bytes += bytes.length;
-    if (this.#bytes >= flowWindow || this.#chunks.length >= maxChunks) this.#stream.pause();
+    this.#pauseIfFull();
     this.#wake?.();
+  };
+
+  readonly #pauseIfFull = (): void => {
+    if (this.#bytes >= flowWindow || this.#chunks.length >= maxChunks) this.#stream.pause();
   };
 
   #take(): Uint8Array[] {
