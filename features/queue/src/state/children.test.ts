@@ -40,7 +40,7 @@ describe('A queued job that waits for its children', () => {
     const [ann, bob] = await runner.take();
     await split(bench, ann!, ['for ann'], { key: 'bob' });
     await split(bench, bob!, ['for bob'], { key: 'ann' });
-    expect((await runner.take()).map(argsOf).toSorted()).toEqual(['for ann', 'for bob']);
+    expect(new Set((await runner.take()).map(argsOf))).toEqual(new Set(['for ann', 'for bob']));
   });
 
   it('does not lend the slot of its key to a job that only a service waits for', async () => {

@@ -196,3 +196,17 @@ it('The message with the last end of a runner brings it the next job', async () 
   await bench.add('a', 'next');
   expect((await answer).start.map(argsOf)).toEqual(['next']);
 });
+
+it.each(sources)('A failed job keeps its stored arguments when the job of onFailed is removed (%s)', async (source) => {
+  const bench = new Bench({ attempts: 1, onFailed: 'b' });
+  bench.owner.add({ sender: 's', serial: 1, jobs: [{ id: 'failing', job: 'a', args: 'key-in-the-store' }] });
+  const runner = bench.runner();
+  await runner.end((await runner.take())[0]!, threw());
+  bench.restartFrom(source);
+  const [handler] = await runner.take();
+  await runner.end(handler!);
+  await bench.queue.remove(handler!.id);
+  expect([...bench.table.loose]).toEqual([]);
+  await bench.queue.remove('failing');
+  expect([...bench.table.loose]).toEqual(['key-in-the-store']);
+});

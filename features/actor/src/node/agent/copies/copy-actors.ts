@@ -276,7 +276,7 @@ export class CopyActors extends Actors {
       clock,
       changed: () => {
         this.#failWaiting(
-          `The queue "${queue}" is moving to another copy of the service.`,
+          `The queue "${queue}" has changed its owner among the copies of the service. The next owner reads its log first, which takes longer the more the queue keeps.`,
           ({ job }) => queueOf(job) === queue,
         );
         if (lease.foreignOwner !== undefined) void this.#stop(queue);
