@@ -1,4 +1,5 @@
 // @ts-check
+import { Cgroup, hasCgroup } from '@muster/testkit/cgroup';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startChild } from '../harness/child.mjs';
 import { compare, isMeasured } from '../harness/compare.mjs';
@@ -11,7 +12,8 @@ const module = new URL('../muster/uploads.mjs', import.meta.url).href;
 
 /** Milliseconds between the first result and the load, in which spare processes start. */
 const settling = 1_500;
-const samplingMs = 100;
+const samplingMs = 250;
+const containerBytes = 512 * 2 ** 20;
 
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
@@ -65,7 +67,7 @@ async function manySmall(rounds) {
 }
 
 /**
- * A side that starts anew for each measurement. Its memory is the highest proportional set size of all its processes.
+ * A side that starts anew for each measurement, in a container. Its memory is the highest proportional set size of all its processes.
  * @param {string} name @param {string} role
  * @returns {import('../harness/compare.mjs').Measured}
  */
@@ -73,7 +75,12 @@ function coldSide(name, role) {
   return {
     name,
     async measure(order) {
-      const service = await startChild(module, role);
+      const container = hasCgroup('memory') ? new Cgroup('memory') : undefined;
+      if (container === undefined) console.error('No control group can be made, so the memory has no limit.');
+      container?.limit(containerBytes);
+      const service = await startChild(module, 'waiting');
+      container?.add([service.pid]);
+      await service.ask('start', role);
       await sleep(settling);
       const memory = () => familyOf(service.pid).reduce((sum, { pid }) => sum + proportionOf(pid), 0);
       const idle = memory();
@@ -81,6 +88,7 @@ function coldSide(name, role) {
       const sampler = setInterval(() => (peak = Math.max(peak, memory())), samplingMs);
       const figures = await service.ask('through', order).finally(() => clearInterval(sampler));
       await service.close();
+      container?.close();
       return { ...figures, memory: peak - idle };
     },
     async profile(label, order) {

@@ -60,3 +60,17 @@ export function barePipe() {
   const verbs = { through: (/** @type {{ bytes: number }} */ { bytes }) => thereAndBack(through, bytes) };
   return { verbs, close: () => void child.kill() };
 }
+
+/** One of those that starts only when it is told to, so that it can be put into a container first. */
+export function waiting() {
+  /** @type {{ verbs: { through(order: { bytes: number }): unknown }, close(): unknown } | undefined} */
+  let side;
+  const verbs = {
+    /** @param {string} role */
+    async start(role) {
+      side = role === 'service' ? await service() : barePipe();
+    },
+    through: (/** @type {{ bytes: number }} */ order) => side?.verbs.through(order),
+  };
+  return { verbs, close: () => side?.close() };
+}
