@@ -62,6 +62,7 @@ export class JobStreams {
     if (arrived !== undefined) largeMemory.release(arrived);
     const body = largeMemory.concat(chunks);
     this.#sent.set(outflow, body);
+    addBallast(body.length);
     return { head: { is: 'piece', isLast }, body };
   }
 
