@@ -203,7 +203,7 @@ export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly bytes: number;
   /** The nodes that process the queue now. Those of different copies of a service may have the same name. */
   readonly nodes: readonly { readonly node: string; readonly running: number }[];
-  /** Names of jobs that are due, and that none of these nodes takes. */
+  /** Names of jobs that are due, and that none of these nodes takes. Until the first one asks after a start: that the queue's module lacks. */
   readonly unserved: readonly string[];
   readonly schedules: readonly { readonly name: string; readonly job: string; readonly nextAt: number | undefined }[];
 }

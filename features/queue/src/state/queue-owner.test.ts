@@ -82,6 +82,15 @@ describe('The order of jobs', () => {
     expect(await bench.runner('new').workOff()).toEqual(['new']);
   });
 
+  it('calls no job of its own module unserved before the runners have had time to ask', async () => {
+    const bench = new Bench();
+    await bench.add('a', 1);
+    bench.restart();
+    expect(await bench.queue.stats()).toMatchObject({ nodes: [], unserved: [] });
+    await bench.clock.pass(6_000);
+    expect(await bench.queue.stats()).toMatchObject({ nodes: [], unserved: ['a'] });
+  });
+
   it('spreads a burst over the runners that wait', async () => {
     const bench = new Bench();
     const answers = ['n1', 'n2'].map((name) => bench.runner(name).say({ wait: true }));

@@ -254,6 +254,7 @@ export class QueueOwner {
       const [latest = runner] = present.findLast(([, next]) => next.node === node && (next.since ?? 0) >= at) ?? [];
       nodes.set(latest, { node, running: (nodes.get(latest)?.running ?? 0) + runningAt(runner) });
     }
+    const candidates = present.length === 0 && this.#runners.areAwaited(now) ? this.orphans : readyQueue.names;
     let { delayed } = readyQueue;
     // Jobs behind another of their unique name are not in the ready queue.
     for (const jobs of table.uniques.values())
@@ -272,7 +273,7 @@ export class QueueOwner {
       ),
       bytes: open.bytes + completed.bytes + failed.bytes,
       nodes: [...nodes.values()],
-      unserved: readyQueue.names.filter((name) => !present.some(([, { names }]) => names.has(name))),
+      unserved: candidates.filter((name) => !present.some(([, { names }]) => names.has(name))),
       schedules: Array.from(scheduler.all, ([name, { job }]) => {
         const at = scheduler.dueAt.get(name);
         return { name, job: job.job, nextAt: at === Infinity ? undefined : at };

@@ -51,10 +51,12 @@ const prefetchMs = 50;
  */
 export class Runners {
   readonly #core: Core;
+  readonly #since: number;
   readonly #states: Map<string, RunnerState> = new Map();
 
   constructor(core: Core, { monotonic }: Now) {
     this.#core = core;
+    this.#since = monotonic;
     core.isOffered = (name) => [...this.#states.values()].some(({ offered }) => offered?.has(name));
     for (const [runner, { node }] of core.table.leases)
       this.#states.set(runner, { at: monotonic, renewedAt: -Infinity, serial: 0, node, jobs: [], names: new Set() });
@@ -68,6 +70,11 @@ export class Runners {
   /** The runners that have asked lately. */
   present({ monotonic }: Now): [runner: string, state: Readonly<RunnerState>][] {
     return [...this.#states].filter(([, { at, serial }]) => serial > 0 && monotonic - at < 3 * this.parkMs);
+  }
+
+  /** Whether the activation is so young that runners may still be looking for it. */
+  areAwaited({ monotonic }: Now): boolean {
+    return monotonic - this.#since < 3 * this.parkMs;
   }
 
   /** Applies a runner's report. Undefined: a later message has overtaken this one, so only its ended attempts count. */
