@@ -1,4 +1,5 @@
 import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, expect, it } from 'vitest';
@@ -6,7 +7,7 @@ import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 import { argsFor, compact, expectKeptIn, expectWhole, fill, sizes, start, stop } from '../harness/queue-values.ts';
-import { peerArgs } from '../harness/queues.ts';
+import { moduleWith, peerArgs } from '../harness/queues.ts';
 import { lacksRelease, lastRelease, ownBuild, releasedBuild } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
@@ -19,6 +20,33 @@ it.skipIf(lacksPostgres())(
     await expectKeptIn(lab, { kind: 'postgres', url: await newDatabase(await lazyServer()) });
   },
 );
+
+it('Calls wait for a queue that is reading its log, and one that gives up names that cause', async () => {
+  const { node, queue } = await start(lab, 'reader', { args: ['--logs', join(lab.dir, 'read')] });
+  await queue.pause();
+  await queue.add('echo', Buffer.alloc(3_000_000, 'slow'));
+  await stop(node);
+  // While this file exists, the replay stands still at that value.
+  const brake = join(lab.dir, 'brake');
+  writeFileSync(brake, '');
+  const jobs = moduleWith(
+    lab,
+    { work: {} },
+    `import { existsSync as isThere } from 'node:fs';
+    const { indexOf } = Buffer.prototype;
+    Buffer.prototype.indexOf = function (value, ...rest) {
+      while (value.length > 1e6 && isThere(${JSON.stringify(brake)})) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      return indexOf.call(this, value, ...rest);
+    };`,
+  );
+  const next = await start(lab, 'reader', { jobs, args: ['--logs', join(lab.dir, 'read')] });
+  const patient = next.queue.stats();
+  const impatient = next.cluster.queue('work', { timeout: 4_000 });
+  const isNamed = (error: Error): boolean => /is reading its log \(3 MB so far\)/.test(error.message);
+  await until('a call names the cause', () => impatient.stats().then(() => false, isNamed), 20_000);
+  rmSync(brake);
+  expect(await patient).toMatchObject({ waiting: 1 });
+});
 
 it('Values follow their queue through an export, an import and a move', async () => {
   const [backup = '', imported = '', moved = ''] = ['backup', 'imported', 'moved'].map((name) => join(lab.dir, name));

@@ -20,10 +20,14 @@ export interface StateFactory {
   deleted?(): void;
 }
 
+/** Events that were recorded during a snapshot wait in memory up to this size. Further ones are read again, if they can be. */
+const maxHeldBytes = 64 * 2 ** 20;
+
 interface FoundSnapshot {
   readonly pieces: ReturnType<ValuesInLog['filter']>;
   /** Event lists that were recorded while the snapshot was being written. */
   readonly events: [list: Uint8Array | LoggedBytes, position: number | undefined][];
+  eventBytes: number;
 }
 
 /**
@@ -81,7 +85,9 @@ export class Replay {
   #handle(kind: EntryKind, bytes: Uint8Array, position: number): void {
     const start = position - this.#pieces.length;
     if (kind === entryKinds.snapshotBegin)
-      this.#snapshot = this.#isMade ? undefined : { pieces: this.#logged?.filter() ?? wholePieces(), events: [] };
+      this.#snapshot = this.#isMade
+        ? undefined
+        : { pieces: this.#logged?.filter() ?? wholePieces(), events: [], eventBytes: 0 };
     else if (kind === entryKinds.snapshotPiece) this.#snapshot?.pieces.add(bytes, position);
     else if (kind === entryKinds.eventsPiece) this.#pieces.push(bytes);
     // A previous owner that ended within a list has left incomplete pieces.
@@ -100,9 +106,19 @@ export class Replay {
   #events(list: Uint8Array, position?: number): void {
     const logged = position === undefined ? undefined : this.#logged;
     const apply = (): void => this.#factory.apply(this.#state, list);
-    if (!this.#isMade) this.#snapshot?.events.push([logged?.listAt(position as number, list.length) ?? list, position]);
+    if (!this.#isMade) this.#hold(list, position);
     else if (logged === undefined) apply();
     else logged.applying(list, position as number, apply);
+  }
+
+  #hold(list: Uint8Array, position: number | undefined): void {
+    const found = this.#snapshot;
+    if (found === undefined) return;
+    found.eventBytes += list.length;
+    if (this.#logged === undefined || position === undefined) found.events.push([list, position]);
+    else if (found.eventBytes > maxHeldBytes) found.events.push([this.#logged.listAt(position, list.length), position]);
+    // Without a copy, a small list would keep its whole page.
+    else found.events.push([Buffer.from(list), position]);
   }
 
   async #beginAnew(): Promise<void> {

@@ -53,6 +53,35 @@ describe('the log of a durable actor', () => {
     expect(await two.replayed()).toEqual(['init', 'x', `${10 * pieceBytes + 7}`, 'y']);
   });
 
+  it('reads one page ahead of a replay, and no more', async () => {
+    const begin = lives();
+    const one = await begin('a');
+    one.journal.record(new Uint8Array(30 * pieceBytes), ignored);
+    await one.saved();
+    const { journal } = await begin('b');
+    await journal.page();
+    await new Promise(setImmediate);
+    expect(Math.round(journal.replayedBytes / pieceBytes)).toBe(16);
+  });
+
+  it.each([
+    { lists: 3, again: 0 },
+    { lists: 18, again: 2 },
+  ])('reads $again of $lists large lists inside a snapshot twice', async ({ lists, again }) => {
+    const list = new Uint8Array(16 * pieceBytes);
+    const read = vi.fn(async () => list);
+    const logged = {
+      filter: () => ({ add: ignored, end: () => list }),
+      listAt: () => ({ read }),
+      applying: (_list: unknown, _position: number, apply: () => void) => apply(),
+    };
+    const apply = vi.fn();
+    const replay = new Replay({ init: ignored, restore: ignored, apply }, logged as never);
+    const events = Array<Uint8Array>(lists).fill(packEntry(entryKinds.events, list));
+    await replay.take(9, [packEntry(entryKinds.snapshotBegin), ...events, packEntry(entryKinds.snapshotEnd)]);
+    expect([apply.mock.calls.length, read.mock.calls.length]).toEqual([lists, again]);
+  });
+
   it('holds what is said until everything recorded before is durable', async () => {
     const { journal } = await lives()('a');
     const order: string[] = [];

@@ -79,6 +79,8 @@ export class Journal {
   isBlank = true;
   /** Whether it was deleted, and has recorded no events since. Its log may have stayed for its messages. */
   wasDeleted = false;
+  /** How much of the log was read for the replay. */
+  replayedBytes = 0;
   /** Pending work that appends must wait for; see `writeAfter`. */
   #gate: Promise<unknown> | undefined;
   readonly #options: JournalOptions;
@@ -94,6 +96,8 @@ export class Journal {
   #isLost = false;
   readonly #held: { after: number; readonly run: () => void }[] = [];
   #entries: AsyncIterator<{ readonly position: number; readonly value: Uint8Array }> | undefined;
+  /** The next page, which is read while the executor applies the last one. */
+  #nextPage: Promise<Uint8Array> | undefined;
   /** The position of the entry of this activation, until the replay has reached it. */
   #unread: number | undefined;
   /** The start of the snapshot that is being written. */
@@ -227,6 +231,13 @@ export class Journal {
    * lost
    */
   async page(): Promise<Uint8Array> {
+    const page = await (this.#nextPage ?? this.#readPage());
+    this.#nextPage = this.#entries && this.#readPage();
+    this.#nextPage?.catch(() => undefined); // The next call throws it.
+    return page;
+  }
+
+  async #readPage(): Promise<Uint8Array> {
     const blank = this.#blankPage;
     this.#blankPage = undefined;
     if (blank !== undefined) return blank;
@@ -248,6 +259,7 @@ export class Journal {
       this.#replayed(value);
       values.push(value);
       bytes += value.length;
+      this.replayedBytes += value.length;
     }
     return values.length === 0 ? empty : packPage(first, values);
   }

@@ -1,3 +1,4 @@
+import type { Timer } from '@muster/base';
 import type { ActorFacts } from '@muster/rexi';
 import { Alarm } from './alarm.ts';
 import { ClusterError } from '@muster/rexi';
@@ -34,6 +35,8 @@ import { isSubscription, remindOf } from '../../define/commands.ts';
 //   #ended      follows the last activation, once its state is stored
 
 const ofLink = 'the linked actor';
+/** The interval at which a queue that reads its log says so. It is shorter than a runner waits for an answer. */
+const readingMs = 3_000;
 
 export interface LiveActorOptions extends ActorsOptions, Pick<KeepingOptions, 'pin'> {
   readonly kind: string;
@@ -83,6 +86,8 @@ export class LiveActor {
   /** The error after which its supervisor has given up. */
   #fatal: Crash | undefined;
   readonly #alarm: Alarm;
+  /** Set while a queue reads its log. */
+  #reading: Timer | undefined;
 
   constructor(options: LiveActorOptions) {
     this.#options = options;
@@ -435,12 +440,36 @@ export class LiveActor {
       prepared: (activation, isSafe) => this.#prepared(activation, isSafe),
       checked: (activation, cause) => this.#checked(activation, cause),
       storeSnapshot: (snapshot) => (this.#core.saved(), this.#persistence.snapshots.store(snapshot)),
-      operate: (operation, payload) => this.#persistence.operate(operation, payload),
+      operate: (operation, payload) => {
+        if (operation === 'replay' && rules.claimMs !== undefined) this.#reading ??= this.#reportReading();
+        return this.#persistence.operate(operation, payload);
+      },
       said: (event, facts) => note(event, { actor: this.name, ...facts }),
     };
   }
 
+  /** The callers of a queue repeat a refused message until their time is over, and then know why it got no answer. */
+  #reportReading(): Timer {
+    return this.#options.clock.after(readingMs, () => {
+      this.#reading = this.#reportReading();
+      const megabytes = Math.round(this.#persistence.replayedBytes / 1e6);
+      const text = `The queue "${this.#options.kind}" is reading its log (${megabytes} MB so far).`;
+      for (const { job, hasStarted, refuse } of [...this.#messages.values()]) {
+        if (hasStarted === true || job.entry.actor?.order !== undefined) continue;
+        this.#dismiss(job);
+        this.#messages.delete(job);
+        refuse(new ClusterError('unavailable', text));
+      }
+    });
+  }
+
+  #endReading(): void {
+    this.#reading?.cancel();
+    this.#reading = undefined;
+  }
+
   #up(activation: Activation): void {
+    this.#endReading();
     this.#activation = activation;
     if (activation.isAlone) this.#options.evictor.processStarts += 1;
     this.#watchers.begin();
@@ -538,6 +567,7 @@ export class LiveActor {
   #ended(end: SupervisorEnd, othersHaveStarted: boolean): void {
     this.#supervisor = undefined;
     this.#activation = undefined;
+    this.#endReading();
     this.#lazyStopDeadline?.over();
     const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
     this.#fatal = error && crashBehind(error, end.why === 'start-failed');

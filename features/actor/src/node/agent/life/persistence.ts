@@ -113,6 +113,10 @@ export class Persistence {
     return answer.finally(() => (this.waitedUntil = clock.now()));
   }
 
+  get replayedBytes(): number {
+    return this.#journal?.replayedBytes ?? 0;
+  }
+
   /** Handles a request of the actor's own task to its log. */
   async operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
