@@ -59,6 +59,8 @@ export interface JobEntry {
   readonly isFinite?: boolean | undefined;
   /** A generator that declares no isolation. It shares only within its request while the node has room. Default: no. */
   readonly spreads?: boolean | undefined;
+  /** A function that is declared `exclusive`. It runs alone even if its clients are slow. Default: no. */
+  readonly neverShares?: boolean | undefined;
 }
 
 /** Limits that can only be set at the start of an executor. Absent: no limit. */
@@ -352,6 +354,10 @@ export interface RoomForParents {
   readonly most: number;
   /** Whether no further executor fits. */
   readonly isMemoryShort: boolean;
+  /** Whether a further process that only waits would leave calls their memory. Default: no. */
+  isMemoryAmple?(): boolean;
+  /** Whether not even a job in a shared process should be added. Default: no. */
+  isMemoryFull?(): boolean;
 }
 
 /** A process that runs jobs, as observers see it. */

@@ -259,7 +259,8 @@ const patience = Symbol.for('muster.debugged') in globalThis && { startMs: 86_40
 function entryOf(job: LoadedJob): object {
   const { name, stream, isolation, lane, limits, idempotent, resumable, ranged, writes, isFinite, spreads } = job;
   const actor = job.actor && { ...job.actor, rules: { ...job.actor.rules, ...patience } };
-  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes, isFinite, spreads };
+  const sharing = { isolation, spreads, neverShares: job.neverShares };
+  return { name, stream, lane, limits, actor, idempotent, resumable, ranged, writes, isFinite, ...sharing };
 }
 
 /** The stack frame of a module that is being loaded, which is outside any function. A source map makes a path of its URL. */

@@ -135,6 +135,7 @@ export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>):
     stream,
     isolation: isolation ?? (alone ? 'exclusive' : defaultIsolation(stream)),
     ...(stream && isolation === undefined && !alone && { spreads: true }),
+    ...(!stream && isolation === 'exclusive' && { neverShares: true }),
     lane: lane ?? 'default',
     limits,
     idempotent: idempotent === true,

@@ -8,13 +8,16 @@ import { joinLarge, splitAsk } from './chunks.ts';
 
 export interface StreamsPort {
   readonly codec: ValueCodec;
-  ask(operation: 'ask' | 'ask-aside' | 'wait' | 'go-on', payload: Uint8Array): Promise<Uint8Array>;
+  ask(operation: 'ask' | 'ask-aside' | 'wait-for-client' | 'go-on', payload: Uint8Array): Promise<Uint8Array>;
   /** With it, a job whose caller is slow lends its slot. */
   readonly clock?: Clock;
 }
 
-/** How long a read or write waits before its job lends its slot, in ms. The other end may be a job that needs one. */
-const lendsAfterMs = 250;
+/**
+ * How long reads and writes wait before their job lends its slot, in ms: all of them together, since a slow client may never pause
+ * for long, and each one. The other end may be a job that needs a slot.
+ */
+const lendsAfterMs = { total: 100, each: 5 };
 
 const empty = new Uint8Array(0);
 const header = Uint8Array.of(HEADER);
@@ -26,6 +29,7 @@ export class ByteStreams {
   #inflows: readonly Inflow[] = [];
   #outflows: readonly Outflow[] = [];
   #failure: Error | undefined;
+  #waitedMs = 0;
 
   constructor(port: StreamsPort, request: number) {
     this.#port = port;
@@ -100,10 +104,15 @@ export class ByteStreams {
 
   async #lending<T>(answer: Promise<T>): Promise<T> {
     const { clock } = this.#port;
-    if (clock === undefined || (await within(answer, { ms: lendsAfterMs, clock })) !== undefined) return answer;
+    if (clock === undefined) return answer;
+    const began = clock.now();
+    const ms = Math.max(lendsAfterMs.each, lendsAfterMs.total - this.#waitedMs);
+    const early = await within(answer, { ms, clock });
+    this.#waitedMs += clock.now() - began;
+    if (early !== undefined) return answer;
     // If the node has too many waiting jobs, this one keeps its slot.
-    const isLent = await this.#port.ask('wait', empty).then(Boolean, nothing);
-    await answer;
+    const isLent = await this.#port.ask('wait-for-client', empty).then(Boolean, nothing);
+    await answer.catch(nothing);
     if (isLent === true) await this.#port.ask('go-on', empty);
     return answer;
   }

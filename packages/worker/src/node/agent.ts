@@ -182,7 +182,7 @@ export class Agent {
     });
     this.#childRequests = new ChildRequestProxy({
       send: ({ session }, message) => this.#send(session, message),
-      suspend: (job) => this.jobs.parents.suspend(job),
+      suspend: (job, isForClient) => this.jobs.parents.suspend(job, isForClient),
       resume: (job) => this.jobs.parents.resume(job),
       max: constants.jobs,
     });

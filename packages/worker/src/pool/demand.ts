@@ -60,6 +60,11 @@ export class Demand {
     return this.#budget !== undefined && this.#budget.freeCapacity([], false) <= 0;
   }
 
+  /** Whether not even an executor for a request that cannot wait would fit. */
+  get isMemoryFull(): boolean {
+    return this.#budget !== undefined && this.#budget.freeCapacity([], true) <= 0;
+  }
+
   /** See `Snapshot`. */
   get hasMemoryForGenerators(): boolean {
     return this.#budget?.hasRoomForGenerators ?? true;

@@ -389,7 +389,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   roomForParents(): RoomForParents {
     const { suspended: most = defaultSuspended } = this.#settings.limits;
     const waiting = [...this.#entries].filter(isSuspended).length;
-    return { most, waiting, isMemoryShort: this.#demand.isMemoryShort };
+    return {
+      most,
+      waiting,
+      isMemoryShort: this.#demand.isMemoryShort,
+      isMemoryAmple: () => this.#demand.hasMemoryForGenerators,
+      isMemoryFull: () => this.#demand.isMemoryFull,
+    };
   }
 
   offer(executor: Executor, give: () => void): () => void {

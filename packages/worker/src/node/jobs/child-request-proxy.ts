@@ -11,7 +11,7 @@ export interface ChildRequestProxyOptions {
   /** Sends in the job's session. @throws ClusterError `not_serializable` for a message that is too large. */
   readonly send: (job: Pick<Job, 'session'>, message: Message) => void;
   /** The job starts to wait, and others may use its slot. @throws ClusterError `overloaded` */
-  readonly suspend: (job: Job) => void;
+  readonly suspend: (job: Job, isForClient?: boolean) => void;
   /** Resolves when the job has its slot again, or has ended. */
   readonly resume: (job: Job) => Promise<void>;
   /** Maximum number of open requests of all jobs. */
@@ -26,11 +26,18 @@ interface Open {
   readonly reject: (error: Error) => void;
 }
 
-/** A job starts or stops waiting for a cluster that it has connected to itself. */
-type WaitOperation = 'wait' | 'go-on';
+/** A job starts or stops waiting for a cluster that it has connected to itself, or for the other end of a byte stream. */
+type WaitOperation = 'wait' | 'wait-for-client' | 'go-on';
 type Operation = AskOperation | WaitOperation | 'sole';
 
-const operations: ReadonlySet<string> = new Set<Operation>(['ask', 'ask-aside', 'wait', 'go-on', 'sole']);
+const operations: ReadonlySet<string> = new Set<Operation>([
+  'ask',
+  'ask-aside',
+  'wait',
+  'wait-for-client',
+  'go-on',
+  'sole',
+]);
 
 /** Whether the operation belongs to requests of jobs, not to objects. */
 export function isAsk(operation: string): operation is Operation {
@@ -56,7 +63,8 @@ export class ChildRequestProxy {
    * @throws InvalidMessage for an invalid payload, after which the executor is killed.
    */
   ask(job: Job, operation: Operation, payload: Uint8Array): Promise<Uint8Array> {
-    if (operation === 'wait' || operation === 'go-on') return this.#wait(job, operation);
+    if (operation === 'wait' || operation === 'wait-for-client' || operation === 'go-on')
+      return this.#wait(job, operation);
     if (operation === 'sole') return this.#holdExclusive(job, exclusiveKeyOf(payload));
     const frame = read(payload);
     return new Promise((resolve, reject) => {
@@ -78,8 +86,8 @@ export class ChildRequestProxy {
   }
 
   async #wait(job: Job, operation: WaitOperation): Promise<Uint8Array> {
-    if (operation === 'wait') this.#options.suspend(job);
-    else await this.#options.resume(job);
+    if (operation === 'go-on') await this.#options.resume(job);
+    else this.#options.suspend(job, operation === 'wait-for-client');
     return nothing;
   }
 

@@ -106,8 +106,8 @@ export interface Job extends JobView {
   readonly session: Session;
   readonly counter: number;
   readonly kind: JobKind;
-  /** How it shares its executor, which may be stricter than its entry declares. */
-  readonly isolation: Isolation;
+  /** How it shares its executor, which may differ from what its entry declares. */
+  isolation: Isolation;
   readonly priority: number;
   /** Its declared limits, capped by those of its lane and node. */
   readonly limits: JobLimits;

@@ -37,6 +37,7 @@ import { MapLimiter } from './map-limiter.ts';
 import { NoticeSender } from './notice-sender.ts';
 import { ParentAdmission } from './parent-admission.ts';
 import { Parents } from './parents.ts';
+import { SlowClients } from './slow-clients.ts';
 import { Floods } from './floods.ts';
 import type { Polling } from './polling.ts';
 import { Streams, takesTurns } from './streams.ts';
@@ -98,6 +99,7 @@ export class Jobs implements JobsContext {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
+  readonly #slowClients: SlowClients = new SlowClients(this, (job) => this.#placeAgain(job));
   readonly #floods: Floods = new Floods();
   readonly #maps: MapLimiter = new MapLimiter(this, (job) => this.#placeOrFail(job));
   /** The names of the jobs that change their shard. */
@@ -119,7 +121,7 @@ export class Jobs implements JobsContext {
       place: (job) => this.#placeAgain(job),
       ping: (job) => this.#ping(job),
     });
-    this.parents = new Parents(options.lanes, executors, parentAdmission);
+    this.parents = new Parents(options.lanes, executors, parentAdmission, this.#slowClients);
     this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes ? name : []));
     this.replicas = new Replicas(
       () => this.all.flatMap(({ kind, entry, task }) => (kind.host ? [] : { part: task.shard, writes: entry.writes })),
@@ -240,7 +242,7 @@ export class Jobs implements JobsContext {
   #withSlot(job: Job, slot: Slot): void | Promise<void> {
     if (job.state !== 'queued') return slot();
     job.slot = slot;
-    if (this.parents.admission.holds(job)) return;
+    if (this.#holds(job)) return;
     job.state = 'placing';
     return this.#acquire(job);
   }
@@ -298,7 +300,11 @@ export class Jobs implements JobsContext {
 
   /** The job has got an executor. False: it must give that back, and is placed again later. */
   #admits(job: Job, wasSent: boolean): boolean {
-    return this.#maps.admits(job, wasSent) && (wasSent || !this.parents.admission.holds(job));
+    return this.#maps.admits(job, wasSent) && (wasSent || !this.#holds(job));
+  }
+
+  #holds(job: Job): boolean {
+    return this.#slowClients.diverts(job) || this.parents.admission.holds(job);
   }
 
   #granted(job: Job, executor: Executor, wasSent: boolean): void {

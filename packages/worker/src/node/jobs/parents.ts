@@ -3,24 +3,29 @@ import type { Lanes } from '../lanes/lanes.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
 import type { ParentAdmission } from './parent-admission.ts';
+import type { SlowClients } from './slow-clients.ts';
 
 interface ChildWait {
   /** Number of children or requests that it waits for. */
   open: number;
+  /** False: it has waited only for its client. */
+  isParent: boolean;
   readonly suspension: Suspension | undefined;
 }
 
 /**
- * Tracks the jobs that wait for their child jobs. Meanwhile, a parent holds neither its slot nor its share of the
+ * Tracks the jobs that wait for their child jobs, or for a slow client. Meanwhile, a parent holds neither its slot nor its share of the
  * executors, because its children may need them.
  */
 export class Parents {
   readonly admission: ParentAdmission;
   readonly #lanes: Lanes;
   readonly #executors: Executors;
+  readonly #slowClients: SlowClients;
   readonly #waits: Map<Job, ChildWait> = new Map();
 
-  constructor(lanes: Lanes, executors: Executors, admission: ParentAdmission) {
+  constructor(lanes: Lanes, executors: Executors, admission: ParentAdmission, slowClients: SlowClients) {
+    this.#slowClients = slowClients;
     this.admission = admission;
     this.#lanes = lanes;
     this.#executors = executors;
@@ -30,14 +35,20 @@ export class Parents {
    * The job starts to wait. Called for each of its requests.
    * @throws ClusterError `overloaded` if too many jobs of this node already wait.
    */
-  suspend(job: Job): void {
+  suspend(job: Job, isForClient = false): void {
     const wait = this.#waits.get(job);
-    if (wait !== undefined) return void (wait.open += 1);
-    if (job.executor === undefined || (job.state === 'dying' && !job.stillAsks)) return;
-    this.admission.suspended(job);
-    this.#waits.set(job, { open: 1, suspension: this.#executors.suspend?.(job.executor) });
-    job.slot?.();
-    job.slot = undefined;
+    if (wait !== undefined) {
+      wait.open += 1;
+      if (!isForClient && !wait.isParent) this.admission.suspended(job);
+      wait.isParent ||= !isForClient;
+    } else {
+      if (job.executor === undefined || (job.state === 'dying' && !job.stillAsks)) return;
+      if (!isForClient) this.admission.suspended(job);
+      this.#waits.set(job, { open: 1, isParent: !isForClient, suspension: this.#executors.suspend?.(job.executor) });
+      job.slot?.();
+      job.slot = undefined;
+    }
+    this.#slowClients.suspended(job, isForClient);
   }
 
   /**
@@ -53,7 +64,9 @@ export class Parents {
     // Another request may have started while the job waited for its slot.
     if (wait.open > 0 || this.#waits.get(job) !== wait) return;
     await wait.suspension?.resume();
-    if (wait.open === 0 && this.#waits.get(job) === wait) this.#waits.delete(job);
+    if (wait.open > 0 || this.#waits.get(job) !== wait) return;
+    this.#waits.delete(job);
+    this.#slowClients.resumed(job);
   }
 
   isWaiting(job: Job): boolean {
@@ -63,6 +76,7 @@ export class Parents {
   /** The job has ended completely. */
   over(job: Job): void {
     this.admission.over(job);
+    this.#slowClients.over(job);
     if (this.#waits.size === 0) return;
     this.#waits.get(job)?.suspension?.end();
     this.#waits.delete(job);
