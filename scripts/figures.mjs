@@ -22,7 +22,7 @@ Many results are not for default jobs, but for another [isolation](../../docs/gu
 
 - \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, by \`scatter\`
   without \`processes\` or \`exclusive\`.
-- \`shared\` is the default only of generators. Functions with it are used by results with \`shared\` in their name, \`scatter/…/processes\`,
+- Functions with \`shared\` are used by results with \`shared\` in their name, \`scatter/…/processes\`,
   \`call/64-in-flight\`, the calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
 
 The last table has [all results below 1](#where-muster-is-behind). \`guides\` has short rounds, in which Muster's code is still being compiled.
