@@ -3,7 +3,13 @@ import type { Lanes } from '../lanes/lanes.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
 import type { ParentAdmission } from './parent-admission.ts';
-import type { SlowClients } from './slow-clients.ts';
+
+/** Is told when jobs begin and cease to wait. */
+export interface WaitListener {
+  suspended(job: Job, isForClient: boolean): void;
+  resumed(job: Job): void;
+  over(job: Job): void;
+}
 
 interface ChildWait {
   /** Number of children or requests that it waits for. */
@@ -21,10 +27,10 @@ export class Parents {
   readonly admission: ParentAdmission;
   readonly #lanes: Lanes;
   readonly #executors: Executors;
-  readonly #slowClients: SlowClients;
+  readonly #slowClients: WaitListener;
   readonly #waits: Map<Job, ChildWait> = new Map();
 
-  constructor(lanes: Lanes, executors: Executors, admission: ParentAdmission, slowClients: SlowClients) {
+  constructor(lanes: Lanes, executors: Executors, admission: ParentAdmission, slowClients: WaitListener) {
     this.#slowClients = slowClients;
     this.admission = admission;
     this.#lanes = lanes;

@@ -8,6 +8,7 @@ import { limitsProcess } from '../../contract/limits.ts';
 import type { JobsContext } from './context.ts';
 import type { Job } from './job.ts';
 import { releaseSlot } from './job.ts';
+import type { WaitListener } from './parents.ts';
 import type { Termination } from './termination.ts';
 
 type Context = JobsContext & { readonly termination: Termination };
@@ -18,7 +19,7 @@ const processes = { least: 2, usual: 16, most: 32 };
 const maxWorking = 4;
 
 /** Decides whether a call of a job with slow clients runs alone, shares a process, or is refused. */
-export class SlowClients {
+export class SlowClients implements WaitListener {
   readonly #jobs: Context;
   readonly #place: (job: Job) => void;
   /** The jobs that wait for their clients. */
