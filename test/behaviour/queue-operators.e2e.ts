@@ -158,7 +158,7 @@ describe('The dashboard', () => {
         expect(await section.textContent()).toContain('yearly');
         expect([await section.getByRole('button').count(), complaints]).toEqual([0, []]);
         await section.getByRole('link', { name: 'broken' }).first().click();
-        expect(await page.locator('.attempt').textContent()).toMatch(
+        expect(await page.locator('.attempt').first().textContent()).toMatch(
           /Attempt on a .*failed.*seen\.png.*operated-queue\.mjs/s,
         );
         await until('nothing waits', async () => (await mails.stats()).waiting === 0);
