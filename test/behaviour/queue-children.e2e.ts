@@ -46,6 +46,19 @@ it('The job of onFailed gets large arguments and the cause of the error', async 
   expect(handlers).toEqual([{ length: 200_000, cause: { status: 422 } }]);
 });
 
+it('The jobs that onFailed leads to, in another queue or through a call, trigger no onFailed', async () => {
+  const [documents, pages] = [cluster.queue('documents'), cluster.queue('pages')];
+  await expect((await pages.add('refuse', 1, { onFailed: 'tell' })).result()).rejects.toThrow('refused');
+  const mails: string[] = [];
+  for await (const { id } of pages.list({ job: 'tell' })) mails.push(...((await pages.result(id)) as string[]));
+  expect(mails).toHaveLength(2);
+  for (const id of mails) await expect(documents.result(id)).rejects.toThrow('refused');
+  // A report that waits for the end of a parent is due when its child is removed.
+  for (const id of mails) await documents.remove(id);
+  for await (const { id } of documents.list({ job: 'report' }))
+    expect((await documents.get(id))?.args).not.toMatchObject({ id: expect.toBeOneOf(mails) });
+});
+
 it('An error means the same through a child job as directly', async () => {
   const pages = cluster.queue('pages');
   const refused = await pages.add('through', 'refuse');

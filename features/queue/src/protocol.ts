@@ -39,7 +39,7 @@ export interface Retrying {
   /** Milliseconds after which an attempt is killed. Default: none. */
   readonly timeout?: number | undefined;
   /**
-   * The name of a job that is added when this one has failed for good. It gets a `FailedJob`, and triggers no `onFailed` itself. Default: none.
+   * The name of a job that is added when this one has failed for good. It gets a `FailedJob`, and neither it nor the jobs that it adds trigger that of a queue. Default: none.
    * @example
    * onFailed: 'tellSupport'
    */
@@ -56,6 +56,12 @@ export interface FailedJob<Args = unknown> {
 
 /** A queued job that adds or awaits others: `QUEUE/ID`, and within its own queue `/ID`. */
 export type ParentName = string;
+
+/** Where a job comes from. It is kept with its options. */
+export interface Origin extends Pick<Queued, 'followsFailure'> {
+  /** Of a child with an own id, which does not tell whose it is. */
+  readonly parent?: ParentName;
+}
 
 /** A line of `ctx.log`. */
 export interface LogLine {
@@ -105,7 +111,7 @@ export interface NewJob {
   readonly at?: number | undefined;
   readonly unique?: Unique | undefined;
   /** The retry options that differ from the queue's declaration. */
-  readonly retrying?: Retrying | undefined;
+  readonly retrying?: (Retrying & Origin) | undefined;
   /** The span that has added it. */
   readonly carrier?: Carrier | undefined;
   /** The caller has chosen the id. */
@@ -191,6 +197,10 @@ export interface WatchMessage {
 
 export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean;
+  /** Until when `later` holds the whole queue, in milliseconds since the epoch. Absent: it does not. */
+  readonly heldUntil?: number;
+  /** How many keys `later` holds. Absent: none. */
+  readonly heldKeys?: number;
   /** Why its inbox cannot be read. Absent: all is well. */
   readonly inboxError?: string;
   /** Its jobs are lost when its nodes end, except those of transactions. Absent: they are kept. */
@@ -251,8 +261,8 @@ export interface EventsPage {
   readonly next: Cursor;
 }
 
-/** For the first of the ids that were asked for, as many as fit into a message. */
-export type FinishedAnswer = readonly (PackedInfo | 'open' | 'unknown')[];
+/** For the first of the ids that were asked for, as many as fit into a message. Only an inquiry gets `cancelled`, for a parent that may be gone. */
+export type FinishedAnswer = readonly (PackedInfo | 'open' | 'unknown' | 'cancelled')[];
 
 /** An attempt begins or ceases to wait for these jobs. Answered with its chain. */
 export interface WaitQuestion {

@@ -31,6 +31,15 @@ async function packWhole(pack: () => Uint8Array, maxBytes: number): Promise<Uint
   );
 }
 
+/** The field `lastModified` of a packed `File`, which comes just before its bytes. */
+const fileTime = /\xaclastModified[\xcb\xcf\xd3].{8}(?=\xa5bytes\xc6)/gs;
+
+/** What decides whether packed arguments are the same. The time of a `File` does not, since by default it is that of its making. */
+export function comparable(args: Uint8Array | string): Uint8Array | string {
+  if (typeof args === 'string' || !hasAttachments(args)) return args;
+  return Buffer.from(Buffer.from(args).toString('latin1').replace(fileTime, ''), 'latin1');
+}
+
 /** Like `packFailure`, for arguments that may have blobs or streams. */
 export async function packWholeFailure(failure: Omit<FailedJob, 'args'>, args: Uint8Array): Promise<Uint8Array> {
   const pack = (): Uint8Array => packFailure(failure, args);

@@ -2,6 +2,7 @@
 import type { Queued } from '@muster/rexi';
 import { QueueError } from '../errors.ts';
 import type { NewJob, ParentName, WaitQuestion } from '../protocol.ts';
+import { comparable } from '../values.ts';
 import type { Link } from './link.ts';
 
 /** The waits for the jobs of one queue. */
@@ -34,16 +35,23 @@ export class Parent {
   }
 
   /** Gives a job the id that it has in every attempt of its parent. */
-  childOf(queue: string, job: NewJob): NewJob {
+  childOf(queue: string, added: NewJob): NewJob {
+    const job = this.descendantOf(added);
     const { id, addedAt } = this.#queued;
-    const kind = job.isOwnId ? digestOf([queue, job.id]) : digestOf([queue, job.job], job.args);
+    const kind = job.isOwnId ? digestOf([queue, job.id]) : digestOf([queue, job.job], comparable(job.args));
     const count = (this.#counts.get(kind) ?? 0) + 1;
     this.#counts.set(kind, count);
     const parent = this.#nameAt(queue);
     // Only the first `add` of an attempt tries a failed child again.
-    if (job.isOwnId) return count === 1 ? { ...job, parent } : job;
+    if (job.isOwnId) return count === 1 ? { ...job, parent, retrying: { ...job.retrying, parent } } : job;
     // An own id may be used again when its job is gone, so the time tells such parents apart.
     return { ...job, parent, id: digestOf([parent, id, addedAt, kind, count]) };
+  }
+
+  /** Marks what descends from the job of `onFailed`, which would otherwise trigger that again without end. */
+  descendantOf(job: NewJob): NewJob {
+    const { followsFailure } = this.#queued;
+    return followsFailure ? { ...job, retrying: { ...job.retrying, followsFailure } } : job;
   }
 
   /** Runs a wait for a job, during which the parent lends its slot. @throws QueueError `deadlock` */
@@ -109,7 +117,9 @@ export class Parent {
 }
 
 /** What a handle needs of the job that has it. */
-export type Kin = Pick<Parent, 'childOf' | 'waiting'>;
+export interface Kin extends Pick<Parent, 'waiting'> {
+  childOf(queue: string, job: NewJob): NewJob | Promise<NewJob>;
+}
 
 /**
  * For a job that a queued job has called. It waits in that job's name, or the slot that both hold could block what it waits for. It adds
@@ -118,7 +128,7 @@ export type Kin = Pick<Parent, 'childOf' | 'waiting'>;
 export function inNameOf(findParent: (queue: string) => Promise<Parent | undefined>): Kin {
   let finding: Promise<Parent | undefined> | undefined;
   return {
-    childOf: (_, job) => job,
+    childOf: async (queue, job) => (await (finding ??= findParent(queue)))?.descendantOf(job) ?? job,
     async waiting(link, id, wait) {
       const parent = await (finding ??= findParent(link.name));
       return parent === undefined ? wait() : parent.waiting(link, id, wait);

@@ -65,10 +65,13 @@ export interface QueueHandleOptions {
   readonly schema?: string | undefined;
 }
 
+/** A number stands for its string. */
+type JobId = string | number | bigint;
+
 /** Options of `add`. */
 export interface AddOptions extends JobOptions {
   /** The job's id. While the queue keeps a job with it, none is added. A number stands for its string. Default: a random one. */
-  readonly id?: string | number | bigint | undefined;
+  readonly id?: JobId | undefined;
   /** Milliseconds before the job may start. A negative number counts as 0, the default. */
   readonly delay?: number | undefined;
   /** The same as a time. */
@@ -204,7 +207,8 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     // Without a stream, nothing is awaited, so jobs are sent in the order of the calls.
     const own = { ...fields, args: packed instanceof Promise ? await packed : packed };
     // A transaction decides for itself whether its job exists.
-    const made = this.#parent === undefined || options.transaction ? own : this.#parent.childOf(this.name, own);
+    const child = this.#parent === undefined || options.transaction ? own : this.#parent.childOf(this.name, own);
+    const made = child instanceof Promise ? await child : child;
     const parent = activeContext();
     const carrier = parent ? undefined : this.#link.host.carrier?.();
     const instead = await (parent
@@ -248,7 +252,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /** The job with its state, progress, attempts and result. Undefined: it was never added, or has been removed. */
-  async get(id: string): Promise<JobInfo | undefined> {
+  async get(id: JobId): Promise<JobInfo | undefined> {
     const packed = await this.#ask<PackedInfo | undefined>({ op: 'get', id: checkedId(id) });
     return packed && this.#unpacked(packed).catch(unlessRemoved);
   }
@@ -258,10 +262,11 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
    * @throws QueueError `failed` with the job's last error as its cause, `cancelled`, `not_found`, `timeout`, `deadlock`, `unavailable`;
    * ClusterError `not_serializable` if the job has completed, but its result could not be stored
    */
-  async result(id: string, options: WaitOptions = {}): Promise<unknown> {
+  async result(given: JobId, options: WaitOptions = {}): Promise<unknown> {
+    const id = checkedId(given);
     checkOptions(options, waitRules, { of: 'a wait for a job' });
     const wait = (): Promise<PackedInfo> => this.#finished(id, options);
-    const { state, result, error } = await (this.#parent?.waiting(this.#link, checkedId(id), wait) ?? wait());
+    const { state, result, error } = await (this.#parent?.waiting(this.#link, id, wait) ?? wait());
     if (state === 'completed' && error !== undefined) throw new ClusterError('not_serializable', error.message);
     if (state === 'completed') return this.#value(id, 'result', result);
     if (state === 'cancelled') throw new QueueError('cancelled', error?.message ?? '', { id });
@@ -275,10 +280,10 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
    * for await (const { state, progress } of queue.watch(id)) console.log(state, progress);
    * @throws QueueError `not_found`, `timeout`, `unavailable`
    */
-  async *watch(id: string, options: WaitOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
+  async *watch(id: JobId, options: WaitOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
     checkOptions(options, waitRules, { of: 'a wait for a job' });
     using reader = this.#reader(options.signal);
-    const next = this.#watcher(id, { ...options, signal: reader.signal });
+    const next = this.#watcher(checkedId(id), { ...options, signal: reader.signal });
     // Large arguments are not fetched for each progress. Until the job starts, `unique` can replace them, also within one millisecond.
     let started: JobInfo | undefined;
     for (let after = ''; ;) {
@@ -308,16 +313,16 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
    * Cancels a job. A running one is killed, and this resolves when it and its child processes are dead.
    * Returns whether the job is cancelled: false if it is unknown, or has completed or failed first.
    */
-  async cancel(id: string): Promise<boolean> {
+  async cancel(id: JobId): Promise<boolean> {
     const packed = await this.#ask<PackedInfo | undefined>({ op: 'cancel', id: checkedId(id) });
-    return (packed?.state === 'running' ? await this.#finished(id, {}) : packed)?.state === 'cancelled';
+    return (packed?.state === 'running' ? await this.#finished(packed.id, {}) : packed)?.state === 'cancelled';
   }
 
   /** Gives a failed or cancelled job all its attempts again. Returns false if there is no such job. */
-  async retry(id: string): Promise<boolean> {
+  async retry(id: JobId): Promise<boolean> {
     const { state, endedAt } = (await this.#ask<PackedInfo | undefined>({ op: 'get', id: checkedId(id) })) ?? {};
     if (endedAt === undefined || state === 'completed') return false;
-    await this.#ask({ op: 'retry', jobs: [[id, endedAt]] });
+    await this.#ask({ op: 'retry', jobs: [[String(id), endedAt]] });
     return true;
   }
 
@@ -334,7 +339,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /** Removes a finished job. Returns false for one that waits or runs: cancel it first. */
-  async remove(id: string): Promise<boolean> {
+  async remove(id: JobId): Promise<boolean> {
     return this.#ask({ op: 'remove', id: checkedId(id) });
   }
 
@@ -358,9 +363,9 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /** Ends the delay or backoff of a job. Limits and a pause still apply. Returns false if the job is not delayed. */
-  async runNow(id: string): Promise<boolean> {
+  async runNow(id: JobId): Promise<boolean> {
     const job = await this.#ask<PackedInfo | undefined>({ op: 'get', id: checkedId(id) });
-    if (job?.state === 'delayed') await this.#ask({ op: 'run-now', id, runAt: job.runAt });
+    if (job?.state === 'delayed') await this.#ask({ op: 'run-now', id: job.id, runAt: job.runAt });
     return job?.state === 'delayed';
   }
 
@@ -435,6 +440,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     if (mayBegin === true) await pause(claimedMs, { clock: this.#link.host.clock, holdsProcess: true });
   }
 
+  /** Ends a pause, and the holds of `later`. */
   async resume(): Promise<void> {
     await this.#ask({ op: 'pause', isPaused: false });
   }
@@ -464,7 +470,6 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   /** Returns a function that waits for a change of the job, or for some seconds. */
   #watcher(id: string, options: WaitOptions): (after?: string) => Promise<PackedInfo> {
-    checkedId(id);
     const { signal, timeout = Infinity } = options;
     const { host, timeout: patience } = this.#link;
     const end = host.clock.now() + timeout;
@@ -508,9 +513,9 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 }
 
-function checkedId(id: string): string {
-  if (typeof id === 'string') return id;
-  throw new ClusterError('bad_options', `The id of a job is the string that add has returned; got ${shown(id)}.`);
+function checkedId(id: JobId): string {
+  if (typeof id === 'string' || aKey.holds(id)) return String(id);
+  throw new ClusterError('bad_options', `The id of a job is a string or a number; got ${shown(id)}.`);
 }
 
 function throwIfAny(problem: string | undefined): void {

@@ -80,7 +80,7 @@ export class Waits {
       const info = found[at];
       if (info === undefined) this.#unchecked.add(id);
       else if (info === 'unknown') this.#unknown.add(id);
-      else if (info !== 'open') for (const wait of this.#waits.get(id) ?? []) wait.resolve(info);
+      else if (typeof info === 'object') for (const wait of this.#waits.get(id) ?? []) wait.resolve(info);
     }
     while (this.#unknown.size > 0 && this.#searches < searchesAtOnce) void this.#search();
   }

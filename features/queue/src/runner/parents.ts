@@ -10,8 +10,9 @@ export async function inquireAbout(parents: readonly ParentName[], queue: string
     const names = parents.filter((name) => name.startsWith(`${other}/`));
     const ids = names.map((name) => name.slice(other.length + 1));
     const found = (await ask(other, { op: 'finished', ids, isInquiry: true })) as FinishedAnswer;
-    const ended = found.flatMap((info, at) =>
-      info === 'open' ? [] : [[names[at] as ParentName, info !== 'unknown' && info.state === 'cancelled'] as const],
+    const states = found.map((info) => (typeof info === 'string' ? info : info.state));
+    const ended = states.flatMap((state, at) =>
+      state === 'open' ? [] : [[names[at] as ParentName, state === 'cancelled'] as const],
     );
     if (ended.length > 0) await ask(queue, { op: 'release', parents: ended });
   };

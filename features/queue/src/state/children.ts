@@ -16,13 +16,14 @@ interface Decisions {
   record(fact: Fact): void;
   cancel(id: string, now: number): void;
   hurry(id: string, urgency: number, now: number): void;
+  reportFailure(id: string, now: number): void;
 }
 
 const isOwn = (parent: ParentName): boolean => parent.startsWith('/');
 /** The parents in other queues that a runner asks about at once. */
 const maxInquired = 1_000;
 
-/** Records waits, lends the slots of waiting jobs, and passes a cancel on to their children. */
+/** Records waits, lends the slots of waiting jobs, and passes their ends on to their children. */
 export class Children {
   readonly #core: Decisions;
   /** The running jobs that wait, each with the least urgency that may use its slot. */
@@ -46,11 +47,20 @@ export class Children {
     return count;
   }
 
-  /** Keeps a job until its parent has finished. */
-  adopt(parent: ParentName, id: string): void {
+  /** Keeps a job until its parent has finished: the child, or the job that stands for it. */
+  adopt(parent: ParentName, id: string, instead?: string): void {
     const { open, families } = this.#core.table;
-    if (families.parentOf.has(id) || (isOwn(parent) && !open.has(parent.slice(1)))) return;
-    this.#core.record(noted(['child', parent, id]));
+    if (isOwn(parent) && !open.has(parent.slice(1))) return;
+    if (instead !== undefined) this.#core.record(noted(['stand-in', parent, id, instead]));
+    else if (!families.parentOf.has(id)) this.#core.record(noted(['child', parent, id]));
+  }
+
+  /** The job that has stood for this child in an earlier attempt, unless it has failed or was cancelled. */
+  standInOf(parent: ParentName, id: string): string | undefined {
+    const { table } = this.#core;
+    const instead = table.families.get(parent)?.standIns.get(id);
+    const job = instead === undefined ? undefined : table.find(instead);
+    return (job?.history?.finished ?? 'completed') === 'completed' ? job?.id : undefined;
   }
 
   /** Returns the chain of the job that waits. */
@@ -74,7 +84,7 @@ export class Children {
   ending(job: Job, fact: Fact, now: number): readonly string[] {
     const waiters = [...(this.#core.table.families.waitersOf.get(job.id) ?? [])];
     const awaited = this.#awaitedChildren(`/${job.id}`);
-    this.#core.record(fact);
+    this.#recordEnd(`/${job.id}`, fact, now);
     this.#lend(job, undefined, now);
     for (const parent of waiters) this.#reviewLoan(parent, now);
     return job.history?.finished === 'cancelled' ? awaited : [];
@@ -92,8 +102,16 @@ export class Children {
   release(parent: ParentName, isCancelled: boolean, now: number): void {
     if (!this.#core.table.families.has(parent)) return;
     const awaited = this.#awaitedChildren(parent);
-    this.#core.record(noted(['release', parent]));
+    this.#recordEnd(parent, noted(['release', parent]), now);
     if (isCancelled) for (const id of awaited) this.#core.cancel(id, now);
+  }
+
+  /** If the fact finishes the parent, nothing tries its failed children again, so they have failed for good. */
+  #recordEnd(parent: ParentName, fact: Fact, now: number): void {
+    const { families } = this.#core.table;
+    const children = families.get(parent)?.children ?? [];
+    this.#core.record(fact);
+    if (!families.has(parent)) for (const id of children) this.#core.reportFailure(id, now);
   }
 
   #awaitedChildren(parent: ParentName): string[] {

@@ -210,3 +210,67 @@ it.each(sources)('A failed job keeps its stored arguments when the job of onFail
   await bench.queue.remove('failing');
   expect([...bench.table.loose]).toEqual(['key-in-the-store']);
 });
+
+describe.each([...sources, undefined])('With a restart from: %s,', (source) => {
+  it.each(['key', 'queue'] as const)('stats shows a hold of the %s, and resume ends it', async (holds) => {
+    const bench = new Bench();
+    const runner = bench.runner();
+    await bench.add('a', 1, { key: 'k' });
+    await runner.end((await runner.take())[0]!, { is: 'later', ms: 3_600_000, holds });
+    const shown = holds === 'key' ? { heldKeys: 1 } : { heldUntil: bench.now + 3_600_000 };
+    expect(await bench.queue.stats()).toMatchObject(shown);
+    await bench.queue.resume();
+    if (source !== undefined) bench.restartFrom(source);
+    expect(await bench.queue.stats()).not.toMatchObject(shown);
+    expect(await runner.workOff()).toEqual([1]);
+  });
+
+  it.each([
+    ['waits', []],
+    ['has failed', [threw()]],
+    ['has asked for later', [{ is: 'later', ms: 1_000 }]],
+    ['has failed and crashed', [threw(), crashed]],
+  ] as const)('a corrected clock does not block a schedule whose unique job %s', async (_, outcomes) => {
+    const bench = new Bench({ schedules: { often: { job: 'a', every: 1_000, unique: 'u' } } });
+    const runner = bench.runner();
+    bench.offset = 86_400_000;
+    await bench.clock.pass(100);
+    for (const outcome of outcomes) {
+      await bench.clock.pass(1_100);
+      await runner.end((await runner.take())[0]!, outcome);
+    }
+    bench.offset = 0;
+    if (source !== undefined) bench.restartFrom(source);
+    await bench.clock.pass(1_500);
+    expect(await runner.take()).toHaveLength(1);
+  });
+
+  it('a backoff keeps its length when the clock is corrected', async () => {
+    const bench = new Bench();
+    const runner = bench.runner();
+    bench.offset = 86_400_000;
+    await bench.add('a');
+    await runner.end((await runner.take())[0]!, { is: 'later', ms: 2_000 });
+    bench.offset = 0;
+    await bench.clock.pass(500);
+    if (source !== undefined) bench.restartFrom(source);
+    await bench.clock.pass(1_000);
+    expect(await runner.take()).toEqual([]);
+    await bench.clock.pass(1_000);
+    expect(await runner.take()).toHaveLength(1);
+  });
+});
+
+it.each([7, 7n])('Every method finds a job by the number that add got as its id (%s)', async (id) => {
+  const bench = new Bench();
+  const { queue } = bench;
+  await bench.add('a', 1, { id, delay: 1_000 });
+  expect(await queue.get(id)).toMatchObject({ id: '7' });
+  expect([await queue.runNow(id), await queue.cancel(id), await queue.retry(id)]).toEqual([true, true, true]);
+  await bench.runner().workOff();
+  await queue.result(id);
+  expect((await queue.watch(id).next()).value).toMatchObject({ state: 'completed' });
+  await queue.remove(id);
+  expect(await queue.get(id)).toBeUndefined();
+  await expect(queue.get(Number.NaN)).rejects.toMatchObject({ code: 'bad_options' });
+});

@@ -18,12 +18,12 @@ import { packFailure } from '../values.ts';
 import { Children } from './children.ts';
 import { noted, type Fact, type Finished } from './facts.ts';
 import { surplusOf } from './keeping.ts';
-import { isDelayed, isTimed, isTimedByCrash, historyOf, textBytesOf, type Job } from './job.ts';
+import { isDelayed, isTimed, isTimedByCrash, historyOf, textBytesOf, waitAfterRewind, type Job } from './job.ts';
 import { ReadyQueue } from './ready-queue.ts';
 import { Scheduler } from './scheduler.ts';
 import type { Settings } from './settings.ts';
 import { reservationOf, type Table } from './table.ts';
-import { inline, stateOf } from './views.ts';
+import { inline, stateOf, summaryOf } from './views.ts';
 
 /** A runner that asks for jobs. They are added to `jobs`. */
 export interface Taker {
@@ -71,6 +71,8 @@ export class Core {
   readonly #ownNames: ReadonlySet<string>;
   readonly #minFence: number;
   #orphansAt: number;
+  /** The latest time that it has seen. What an earlier activation has seen is unknown. */
+  #latest = Infinity;
   readonly scheduler: Scheduler;
   readonly children: Children = new Children(this);
 
@@ -138,16 +140,21 @@ export class Core {
   /** Like `addOne`, for a caller that may know the id from before: an own one, or that of a child. */
   #addOrFind(job: NewJob, now: number): string | Refusal | undefined {
     const { id, parent, isOwnId } = job;
-    const known = isOwnId || parent !== undefined ? this.table.find(id) : undefined;
+    if (parent === undefined)
+      return isOwnId && this.table.find(id) !== undefined ? (this.refuseId(job) ?? id) : this.addOne(job, now);
+    const known = this.table.find(id);
     if (known === undefined) {
-      const instead = this.addOne(job, now);
-      if (instead === undefined && parent !== undefined) this.children.adopt(parent, id);
+      const instead = this.children.standInOf(parent, id) ?? this.addOne(job, now);
+      if (typeof instead !== 'object') this.children.adopt(parent, id, instead);
       return instead;
     }
     const clash = this.refuseId(job);
     if (clash !== undefined) return clash;
     const isKept = this.table.families.parentOf.get(id) === parent;
-    if (parent === undefined || (isOwnId && !isKept)) return id;
+    if (isOwnId && !isKept && known.retrying?.parent !== parent) {
+      this.children.adopt(parent, id, id);
+      return id;
+    }
     const { finished, endedAt = 0 } = known.history ?? {};
     // A child that was cancelled by itself stays so. One that was cancelled with its parent runs again with it.
     if (finished === 'failed' || (finished === 'cancelled' && !isKept)) this.retry(id, endedAt, now);
@@ -234,21 +241,25 @@ export class Core {
     this.record(['finish', id, now, state, error]);
     if (wasReported) return;
     this.onChange(id);
-    if (state === 'failed') this.#addOnFailed(this.table.find(id) as Job, error, now);
+    if (state === 'failed') this.#reportUnlessChild(id, now);
   }
 
-  /** Adds the job that `onFailed` names, however full the queue is. */
-  #addOnFailed(
-    { id: failed, name, key, priority, args, retrying, carrier }: Job,
-    error: AttemptError,
-    now: number,
-  ): void {
-    const handler = retrying?.onFailed ?? this.settings.onFailed;
-    if (handler === undefined || handler === '') return;
+  /** A child has failed for good only when its parent has finished, since a further attempt of that would try it again. */
+  #reportUnlessChild(id: string, now: number): void {
+    if (!this.table.families.parentOf.has(id)) this.reportFailure(id, now);
+  }
+
+  /** If this job has failed, adds the one that `onFailed` names, however full the queue is. */
+  reportFailure(failed: string, now: number): void {
+    const job = this.table.failed.get(failed);
+    if (job === undefined) return;
+    const { name, key, priority, args, retrying, carrier } = job;
+    const handler = retrying?.onFailed ?? (retrying?.followsFailure ? undefined : this.settings.onFailed);
+    if (handler === undefined) return;
     const id = Buffer.from(this.#entropy.bytes(12)).toString('hex');
-    const failure = { id: failed, job: name, error };
+    const failure = { id: failed, job: name, error: summaryOf(job, now).error as AttemptError };
     const small = inline(args);
-    const options = { onFailed: '', ...(small === true && { failure }) };
+    const options = { followsFailure: true, ...(small === true && { failure }) } as const;
     const given = packFailure(failure, small === true ? undefined : small);
     this.record(['add', id, handler, key, priority, now, now, given, options, undefined, carrier]);
     this.#enqueue(this.table.open.get(id) as Job, now);
@@ -387,6 +398,7 @@ export class Core {
   end({ id, fence, outcome, report }: Ended, now: number): void {
     const job = this.table.open.get(id);
     if (job?.history?.run?.fence !== fence) return;
+    this.#latest = Math.max(this.#latest, now);
     if (report !== undefined) this.report(id, fence, report);
     if (outcome.is === 'later' && outcome.holds !== undefined) this.#hold(job, outcome.holds, now + outcome.ms, now);
     const next = this.#nextState(job, outcome, now);
@@ -402,7 +414,7 @@ export class Core {
     else this.#enqueueSuccessor(job, now);
     this.readyQueue.ended(job, now);
     this.onChange(id);
-    if (next === 'failed') this.#addOnFailed(job, error as AttemptError, now);
+    if (next === 'failed') this.#reportUnlessChild(id, now);
     for (const child of orphans) this.cancel(child, now);
   }
 
@@ -466,8 +478,10 @@ export class Core {
   }
 
   /** Returns whether the job is gone. One that has not finished stays. */
-  remove(id: string): boolean {
+  remove(id: string, now: number): boolean {
     if (this.table.open.has(id)) return false;
+    // The end of its parent would come too late.
+    if (this.table.families.parentOf.has(id)) this.reportFailure(id, now);
     if (this.table.find(id) !== undefined) this.record(['remove', [id]]);
     return true;
   }
@@ -480,21 +494,34 @@ export class Core {
     const run = job?.history?.run;
     // Its gate is closed, so nothing of it runs. Its runner hears that the queue has given it up.
     if (run?.gate === 'closed') this.end({ id, fence: run.fence, outcome: { is: 'refused', ms: 0 } }, now);
-    return this.remove(id);
+    return this.remove(id, now);
   }
 
   /** Ends the delay of a job, if that still lasts until `runAt`. */
   runNow(id: string, runAt: number, now: number): void {
     const job = this.table.open.get(id);
     if (job?.runAt !== runAt || stateOf(job, now) !== 'delayed') return;
+    this.#bringForward(job, now, now);
+  }
+
+  #bringForward(job: Job, runAt: number, now: number): void {
     this.readyQueue.remove(job);
-    this.record(['retry', id, now, true]);
+    this.record(['retry', job.id, runAt, true]);
     this.#enqueue(job, now);
-    this.onChange(id);
+    this.onChange(job.id);
+  }
+
+  /** After a clock that ran ahead is corrected, the waits that the queue has timed by it count from now. */
+  #rewind(now: number): void {
+    for (const job of this.table.open.values()) {
+      const ms = job.history?.run === undefined ? waitAfterRewind(job, now) : undefined;
+      if (ms !== undefined) this.#bringForward(job, now + ms, now);
+    }
   }
 
   /** Enqueues the jobs that have come due, also those of schedules. */
   advance(now: number): void {
+    this.#latest = Math.max(this.#latest, now);
     this.readyQueue.advance(now);
     this.scheduler.advance(now);
   }
@@ -510,6 +537,8 @@ export class Core {
       const shared = hasOrphans ? [...table.uniques.values()].filter(({ length }) => length > 1) : [];
       for (const [first] of shared) this.#passOrphans(first?.unique, now);
     }
+    if (now < this.#latest) this.#rewind(now);
+    this.#latest = now;
     table.starts.rewind(now);
     if (table.keyStarts.rewind(now)) this.readyQueue.reviewResting(now);
     table.keyStarts.forgetOld(now);

@@ -7,6 +7,7 @@ import type {
   AttemptError,
   FailedJob,
   LogLine,
+  Origin,
   Outcome,
   ParentName,
   Retrying,
@@ -21,10 +22,10 @@ export type Finished = 'completed' | 'failed' | 'cancelled';
 export type Gates = readonly [at: number, closed: readonly number[], opened: readonly number[]];
 
 /**
- * The options that a job keeps. A job that `onFailed` has added has an empty `onFailed`. If the failed job's arguments are large, it
+ * The options that a job keeps. If the arguments of a failed job are large, the job that `onFailed` adds
  * shares them, and has the rest of its argument in `failure`.
  */
-export interface KeptOptions extends Retrying {
+export interface KeptOptions extends Retrying, Origin {
   readonly failure?: Omit<FailedJob, 'args'>;
 }
 
@@ -34,6 +35,10 @@ export type Span = readonly [first: number, last: number];
 /** Facts that a queue works without. Release 0.6 refuses unknown kinds, so they are a field of `names`, which it ignores. */
 export type Note =
   | readonly [kind: 'child', parent: ParentName, id: string]
+  /** The job `instead` stands for the child that the parent has added as `id`. */
+  | readonly [kind: 'stand-in', parent: ParentName, id: string, instead: string]
+  /** This job was cancelled while it waited for another queue. */
+  | readonly [kind: 'cancelled', id: string]
   | readonly [
       kind: 'wait',
       parent: ParentName,
@@ -98,6 +103,7 @@ export type Fact =
   | readonly [kind: 'retry', id: string, at: number, isEarly?: true]
   | readonly [kind: 'remove', ids: readonly string[]]
   | readonly [kind: 'left', runner: string]
+  /** To resume also ends all holds. */
   | readonly [kind: 'pause', isPaused: boolean]
   /** A runner has these jobs. */
   | readonly [kind: 'names', names: readonly string[], note?: Note]

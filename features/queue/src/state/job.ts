@@ -105,6 +105,18 @@ export function isTimedByCrash({ runAt, history }: Job): boolean {
   return last?.outcome === 'crashed' && last.endedAt === runAt && last.startedAt < runAt;
 }
 
+/** How many ms a job still has to wait, if the queue has timed it by a clock that ran ahead. Times that users have given stay. */
+export function waitAfterRewind(job: Job, now: number): number | undefined {
+  if (!isDelayed(job, now)) return undefined;
+  const { endedAt, outcome } = job.history?.attempts.at(-1) ?? {};
+  // The job of a schedule has its time in its id, and is due when it is added.
+  if (endedAt === undefined) return job.id.endsWith(`@${job.addedAt}`) ? 0 : undefined;
+  if (endedAt <= now) return undefined;
+  if (outcome !== 'failed' && outcome !== 'later') return 0;
+  // Otherwise it has been brought forward already.
+  return job.runAt >= endedAt ? job.runAt - endedAt : undefined;
+}
+
 export function historyOf(job: Job): JobHistory {
   return (job.history ??= {
     attempts: [],

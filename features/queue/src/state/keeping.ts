@@ -22,7 +22,7 @@ export function surplusOf({ completed, failed, families }: Table, keep: Settings
       const isTooLarge = list === completed && (bytes > maxKeptBytes || textBytes > maxKeptTextBytes);
       const isSurplus = age > ms || size > count || isTooLarge;
       if (!isSurplus || age < minKeptMs || ids.length >= maxRemoved) break;
-      if (!families.parentOf.has(job.id)) ids.push(job.id);
+      if (!families.needs(job.id)) ids.push(job.id);
       size -= 1;
       bytes -= bytesOf(job);
       textBytes -= textBytesOf(job);

@@ -187,7 +187,7 @@ export class QueueOwner {
           core.cancel(question.id, now.wall);
           return this.#infoOf(question.id, now);
         case 'remove':
-          return core.remove(question.id);
+          return core.remove(question.id, now.wall);
         case 'retry':
           return question.jobs.forEach(([id, endedAt]) => core.retry(id, endedAt, now.wall));
         case 'remove-all':
@@ -201,10 +201,11 @@ export class QueueOwner {
         }
         case 'finished':
           if (!question.isInquiry) for (const id of question.ids) if (core.table.open.has(id)) this.#polled.add(id);
-          return finishedOf(core.table, question.ids, now.wall);
+          return finishedOf(core.table, question, now.wall);
         case 'pause':
           core.advance(now.wall); // Schedules treat the times up to now as before.
           core.record(['pause', question.isPaused]);
+          core.readyQueue.reviewResting(now.wall);
           return core.table.running > core.table.gated.size;
         case 'stats':
           return this.stats(now);
@@ -245,6 +246,8 @@ export class QueueOwner {
     const { table, readyQueue, scheduler } = this.#core;
     const { open, completed, failed, gated, cancelled, isPaused } = table;
     const running = table.running - gated.size;
+    const heldUntil = table.starts.heldUntil('');
+    const heldKeys = table.keyStarts.holds.size;
     const runningAt = (runner: string): number =>
       [...(table.leases.get(runner)?.jobs.values() ?? [])].filter((job) => !gated.has(job)).length;
     const present = this.#runners.present(now);
@@ -267,6 +270,8 @@ export class QueueOwner {
       failed: failed.size,
       cancelled,
       isPaused,
+      ...(heldUntil > now.wall && { heldUntil }),
+      ...(heldKeys > 0 && { heldKeys }),
       oldest: Math.max(
         0,
         now.wall - [...gated].reduce((since, job) => Math.min(since, waitsSince(job)), readyQueue.oldest),

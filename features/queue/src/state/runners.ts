@@ -267,6 +267,7 @@ export class Runners {
       timeout: timeout === Infinity ? undefined : timeout,
       alone: crashes > 0,
       asks: run?.gate === 'closed',
+      ...(retrying?.followsFailure && { followsFailure: true }),
       ...(carrier && { carrier }),
     };
   }

@@ -136,6 +136,7 @@ export class Table {
       case 'left':
         return void this.leases.delete(fact[1]);
       case 'pause':
+        if (!fact[1]) for (const { holds } of [this.starts, this.keyStarts]) holds.clear();
         return void (this.isPaused = fact[1]);
       case 'names':
         if (fact[2] !== undefined) return this.#note(fact[2]);
@@ -340,7 +341,7 @@ export class Table {
     const history = historyOf(job);
     [history.finished, history.endedAt, history.result] = [finished, endedAt, result];
     this.put(job);
-    this.families.finished(job.id);
+    this.families.finished(job.id, finished === 'cancelled');
   }
 
   #retry([, id, at, isEarly]: Of<'retry'>): void {

@@ -50,12 +50,17 @@ export function infoOf(job: Job, now: number): PackedInfo {
 }
 
 /** Finished jobs without arguments and attempts, which a caller that waits for a result does not need. */
-export function finishedOf(table: Table, ids: readonly string[], now: number): FinishedAnswer {
+export function finishedOf(
+  table: Table,
+  { ids, isInquiry }: Extract<Question, { op: 'finished' }>,
+  now: number,
+): FinishedAnswer {
   const found: FinishedAnswer[number][] = [];
   let bytes = 0;
   for (const id of ids) {
     const job = table.find(id);
-    if (job?.history?.finished === undefined) found.push(job === undefined ? 'unknown' : 'open');
+    if (job === undefined && isInquiry && table.families.cancelled.has(id)) found.push('cancelled');
+    else if (job?.history?.finished === undefined) found.push(job === undefined ? 'unknown' : 'open');
     else {
       const info = infoOf(job, now);
       found.push({ ...info, args: true, attempts: [], progress: undefined, logs: undefined });

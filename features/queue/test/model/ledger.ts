@@ -27,11 +27,14 @@ export const numberOf = (value: unknown): number | undefined =>
 export interface Entry extends Pick<Numbered, 'isParent' | 'parent'> {
   /** `onFailed` has added it. */
   readonly isHandler: boolean;
+  /** Whether its failure must add such a job. */
+  readonly isReported: boolean;
   readonly number: number | undefined;
   readonly key: string | undefined;
   readonly unique: string | undefined;
   state: 'open' | Finished;
   isRemoved: boolean;
+  retries: number;
   /** Of its last attempt. */
   fence: number;
   /** True time. */
@@ -52,10 +55,16 @@ export class Ledger {
   readonly jobs: Map<string, Entry> = new Map();
   /** The numbers of all adds that the log has. */
   readonly added: Set<number> = new Set();
+  /** The id that the last add of a child has given, by its number. */
+  readonly childIds: Map<number, string> = new Map();
   /** The attempts that really run, by fence. */
   readonly alive: Map<number, Claim> = new Map();
   /** Failed jobs for which `onFailed` has not added one. */
   readonly unhandled: Set<string> = new Set();
+  /** Children for which `onFailed` has added one before their parent's end, and that were not removed. */
+  readonly handledEarly: Set<string> = new Set();
+  /** Children that a service has tried to remove. */
+  readonly dismissed: Set<string> = new Set();
   begun = 0;
   /** The last time for which the schedule has added a job. */
   occurred: number | undefined;
@@ -77,15 +86,34 @@ export class Ledger {
     else if (fact[0] === 'lease' && fact[4]) for (const fence of fact[4][2]) this.#permit(fence, fact[4][0]);
     else if (fact[0] === 'end') this.#end(fact);
     else if (fact[0] === 'finish') this.#change(fact[1], { state: fact[3] });
-    else if (fact[0] === 'retry') this.#change(fact[1], { state: 'open' });
+    else if (fact[0] === 'retry') this.#retry(fact[1]);
     else if (fact[0] === 'remove') for (const id of fact[1]) this.#remove(id);
+  }
+
+  /** Whether the queue must still keep the children of this job. */
+  isUnfinished(parent: string): boolean {
+    return !this.#finished.has(parent);
+  }
+
+  #retry(id: string): void {
+    const { parent, retries = 0 } = this.jobs.get(id) ?? {};
+    this.#change(id, { state: 'open', retries: retries + 1 });
+    if (parent !== undefined && this.jobs.get(parent)?.state === 'open') this.unhandled.delete(id);
   }
 
   #remove(id: string): void {
     const { parent, number = 0 } = this.jobs.get(id) ?? {};
     this.#change(id, { isRemoved: true });
+    this.handledEarly.delete(id);
+    this.#world.check(!this.unhandled.has(id), `${id} is removed, and its failure was not reported.`);
     // A parent that has finished adds it again if it is retried. One that goes on must find it.
-    if (parent !== undefined && this.#finished.has(parent)) this.added.delete(number);
+    if (parent !== undefined && (this.#finished.has(parent) || this.dismissed.has(id))) this.added.delete(number);
+  }
+
+  #handle(failed: string): void {
+    const { parent } = this.jobs.get(failed) ?? {};
+    this.#world.check(this.unhandled.delete(failed), `A job handles a failure of ${failed} that there was not.`);
+    if (parent !== undefined && this.isUnfinished(parent)) this.handledEarly.add(failed);
   }
 
   #change(id: string, change: Partial<Entry>): void {
@@ -97,13 +125,14 @@ export class Ledger {
   #add([, id, , key, , addedAt, , args, options, unique]: Of<'add'>): void {
     const [world, number] = [this.#world, numberOf(args)];
     world.tell(`log: ${id} is added (number ${number}, key ${key}, unique ${unique})`);
-    const isHandler = options?.onFailed === '';
     const {
       isParent = false,
       parent,
-      id: failed = '',
+      id: failed,
     } = (unpack(args as Uint8Array) ?? {}) as Numbered & Partial<FailedJob>;
-    if (isHandler) world.check(this.unhandled.delete(failed), `${id} handles a failure that there was not.`);
+    const isHandler = failed !== undefined;
+    const followsFailure = isHandler || this.jobs.get(parent ?? '')?.isHandler === true;
+    if (isHandler) this.#handle(failed);
     else if (number === undefined) this.#occur(addedAt);
     else {
       world.check(!this.added.has(number), `The add ${number} has made two jobs.`);
@@ -114,10 +143,12 @@ export class Ledger {
       key,
       unique,
       isHandler,
+      isReported: options?.onFailed !== undefined || (this.#settings.onFailed !== undefined && !followsFailure),
       isParent,
       ...(parent && { parent }),
       state: 'open',
       isRemoved: false,
+      retries: 0,
       fence: 0,
       startedAt: -1,
     });
@@ -161,7 +192,7 @@ export class Ledger {
     claim.isOver = true;
     if (typeof next === 'string') claim.entry.state = next;
     if (typeof next === 'string') this.#finished.add(id);
-    if (next === 'failed' && this.#settings.onFailed !== undefined && !claim.entry.isHandler) this.unhandled.add(id);
+    if (next === 'failed' && claim.entry.isReported) this.unhandled.add(id);
     world.check(!this.alive.has(fence), `The queue has given up ${fence} of ${id}, which still runs.`);
     // Of a runner that it has given up, the queue knows nothing.
     if (error?.code === 'down') return;

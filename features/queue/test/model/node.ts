@@ -1,5 +1,6 @@
 // One incarnation of a real runner, and the jobs on its node.
 import { seededEntropy } from '@muster/rexi/testing';
+import type { AddOptions, Queue } from '../../src/client/queue.ts';
 import { Queues } from '../../src/client/queues.ts';
 import { inlineBytes, workHandler, type Outcome, type Start, type WorkAnswer } from '../../src/protocol.ts';
 import { Runner, type AttemptEvents, type RunnerPort, type RunningAttempt } from '../../src/runner/runner.ts';
@@ -120,7 +121,9 @@ export class SimulatedNode {
     const ms = world.int(world.isCalm ? 100 : world.pick([5, 100, 1_000, 10_000, 25_000]));
     const { isParent = false, number = 0 } = (unpack(args) ?? {}) as Partial<Numbered>;
     const work = (): void => this.#later(ms, () => end(this.#outcomeOf(start)));
-    if (isParent) this.#split(start, number, () => this.#running.has(end)).then(work, () => end(crashed));
+    const queue = (): Queue => this.#queueIn(start, () => this.#running.has(end));
+    if (isParent) this.#split(queue(), start, number).then(work, () => end(crashed));
+    else if (ledger.jobs.get(start.id)?.isHandler === true) this.#mail(queue(), start).then(work, work);
     else work();
     if (world.chance(0.2)) machine.after(ms / 2, () => events.progress(packValue(ms, 'progress')));
     return {
@@ -136,10 +139,10 @@ export class SimulatedNode {
     };
   }
 
-  /** Adds two children through the real handle, and waits for them. */
-  async #split(start: Start, number: number, isAlive: () => boolean): Promise<void> {
+  /** The real handle, as this attempt has it. */
+  #queueIn(start: Start, isAlive: () => boolean): Queue {
     const { machine } = this;
-    const queue = new Queues({
+    return new Queues({
       clock: machine,
       entropy: seededEntropy(`attempt ${start.fence}`),
       actor: () => ({
@@ -149,9 +152,40 @@ export class SimulatedNode {
       unpack,
       queued: { ...start, queue: 'uploads' },
     }).get('uploads');
-    const page = async (at: number): Promise<unknown> =>
-      (await queue.add('a', { number: -2 * number - at, parent: start.id }, { key: start.key })).result();
-    await Promise.allSettled([0, 1].map(page));
+  }
+
+  /** The job of `onFailed` adds a child, and does not wait for it. */
+  #mail(queue: Queue, { id }: Start): Promise<unknown> {
+    return queue.add('a', { number: -1e6 - [...this.#activations.ledger.jobs.keys()].indexOf(id), parent: id });
+  }
+
+  /** Adds two children and waits for them. Their options depend on the parent alone, so each attempt gives the same. */
+  async #split(queue: Queue, { id: parent, key }: Start, own: number): Promise<void> {
+    const page = async (number: number): Promise<unknown> => {
+      const options = {
+        key,
+        id: own % 2 === 0 ? `page ${number}` : undefined,
+        unique: own % 3 === 0 ? `pages of ${own}` : undefined,
+        onFailed: own % 5 === 0 ? 'a' : undefined,
+      };
+      return queue.result(await this.#addChild(queue, { number, parent }, options));
+    };
+    await Promise.allSettled([-2 * own, -2 * own - 1].map(page));
+  }
+
+  /** Checks that a completed child is not repeated, and that a failed one is tried again. */
+  async #addChild(queue: Queue, args: Numbered & { parent: string }, options: AddOptions): Promise<string> {
+    const [world, { ledger }] = [this.#world, this.#activations];
+    const earlier = ledger.childIds.get(args.number) ?? '';
+    const entry = ledger.jobs.get(earlier);
+    const { state, retries } = entry ?? {};
+    const { id } = await queue.add('a', args, options);
+    ledger.childIds.set(args.number, id);
+    if (state === 'completed' && ledger.isUnfinished(args.parent) && !ledger.dismissed.has(earlier))
+      world.check(id === earlier && entry?.isRemoved === false, `${id} repeats the completed child ${earlier}.`);
+    if (state === 'failed' && entry?.number === args.number && !entry.isRemoved)
+      world.check(entry.retries !== retries, `The failed child ${earlier} is not tried again.`);
+    return id;
   }
 
   #outcomeOf({ fence }: Start): Outcome {

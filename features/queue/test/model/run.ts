@@ -96,6 +96,7 @@ class Run {
     for (const { state, isRemoved, number } of ledger.jobs.values())
       world.check(state !== 'open' || !isRemoved, `The job of the add ${number} was removed before it had finished.`);
     world.check(ledger.unhandled.size === 0, `No job of onFailed follows [${[...ledger.unhandled].join(' ')}].`);
+    world.check(ledger.handledEarly.size === 0, `onFailed was early for [${[...ledger.handledEarly].join(' ')}].`);
     for (const check of calls.atEnd) check();
   }
 

@@ -41,6 +41,7 @@ export class Service {
 
   act(): void {
     const [world, { accepted }] = [this.#world, this.#calls];
+    if (world.extra(0.15)) return this.#meddle();
     const id = accepted.at(-1 - world.int(Math.min(accepted.length, 12)));
     const kind = world.int(100);
     if (id === undefined || kind < 65)
@@ -50,6 +51,18 @@ export class Service {
     else if (kind < 94) this.call((this.#calls.retried.add(id), this.queue.retry(id)));
     else if (kind < 99) this.call(this.queue.remove(id));
     else this.call(this.queue.pause().then(() => this.queue.resume()));
+  }
+
+  /** Cancels, retries or removes a recent child, or its parent. */
+  #meddle(): void {
+    const [world, { jobs, dismissed }] = [this.#world, this.#ledger];
+    const [child, entry] = world.pick([...jobs].filter(([, job]) => job.parent).slice(-6)) ?? [];
+    if (child === undefined) return;
+    const id = world.pick([child, entry?.parent ?? child]);
+    const method = world.pick(['cancel', 'retry', 'retry', 'remove']);
+    if (method === 'retry') this.#calls.retried.add(id);
+    if (method === 'remove') dismissed.add(id);
+    this.call(this.queue[method](id).catch(unless('not_found')));
   }
 
   /** A queue that is away may fail any call. */

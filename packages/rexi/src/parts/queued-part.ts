@@ -16,6 +16,8 @@ export interface Queued {
   readonly fence: number;
   /** Milliseconds since the epoch. For a scheduled job: the time for which it is meant. */
   readonly addedAt: number;
+  /** `onFailed` has added this job, or one that it descends from. */
+  readonly followsFailure?: true;
 }
 
 /** `alone`: the job gets a process of its own, whatever it declares. `asks`: see `whenToAsk`. */
@@ -29,10 +31,12 @@ export type QueuedPart = readonly [
   fence: number,
   addedAt: number,
   asks: boolean,
+  followsFailure?: true,
 ];
 
 /** How MessagePack writes the beginning of this list, and `true`. They follow the byte of the version. */
 const listOfNine = 0x99;
+const listOfTen = 0x9a;
 const yes = 0xc3;
 
 /** A queued job whose result cannot be sent has still completed. Its value is an object with the reason under this key. */
@@ -42,15 +46,26 @@ export function queuedPart(
   queue: string,
   job: Omit<Queued, 'queue'> & { readonly alone: boolean; readonly asks: boolean },
 ): QueuedPart {
-  return [job.alone, queue, job.id, job.key ?? null, job.attempt, job.attempts, job.fence, job.addedAt, job.asks];
+  const { alone, id, key = null, attempt, attempts, fence, addedAt, asks } = job;
+  const part = [alone, queue, id, key, attempt, attempts, fence, addedAt, asks] as const;
+  return job.followsFailure ? [...part, true] : part;
 }
 
-export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt]: QueuedPart): Queued {
-  return { queue, id, key: key ?? undefined, attempt, attempts, fence, addedAt };
+export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt, , followsFailure]: QueuedPart): Queued {
+  return {
+    queue,
+    id,
+    key: key ?? undefined,
+    attempt,
+    attempts,
+    fence,
+    addedAt,
+    ...(followsFailure && { followsFailure }),
+  };
 }
 
 export function isQueuedPart(packed: Uint8Array): boolean {
-  return packed.length > 2 && packed[1] === listOfNine;
+  return packed.length > 2 && (packed[1] === listOfNine || packed[1] === listOfTen);
 }
 
 /** Whether the packed part of a queued job asks for a process of its own. */
@@ -60,6 +75,6 @@ export function runsAlone(packed: Uint8Array): boolean {
 
 /** When a queued job needs its queue's permission to begin. `late`: if it has had to wait. `never`: it is no queued job. */
 export function whenToAsk(packed: Uint8Array): 'always' | 'late' | 'never' {
-  if (packed[1] !== listOfNine) return 'never';
-  return packed.at(-1) === yes ? 'always' : 'late';
+  if (!isQueuedPart(packed)) return 'never';
+  return packed.at(packed[1] === listOfTen ? -2 : -1) === yes ? 'always' : 'late';
 }

@@ -21,9 +21,11 @@ export function queueLines(queues: readonly NamedStats[]): string[] {
   );
 }
 
-function noteOf({ isPaused, unserved, inboxError, isTemporary, renamedTo }: QueueStats): string {
+function noteOf({ isPaused, heldUntil, heldKeys, unserved, inboxError, isTemporary, renamedTo }: QueueStats): string {
   const notes = [
     isPaused && 'paused',
+    heldUntil && 'held by later()',
+    heldKeys && `keys held: ${heldKeys}`,
     renamedTo && `renamed to ${renamedTo}`,
     !isPaused && !renamedTo && unserved.length > 0 && `no node takes ${unserved.join(', ')}`,
     isTemporary && 'temporary',
