@@ -1,4 +1,5 @@
 import { testFolder } from '@muster/rigs/cleanup';
+import { isAlive } from '@muster/testkit/chaos';
 import { Cluster } from 'muster';
 import { bytesResponse, sendBytes } from 'muster/http';
 import { createHash, randomBytes } from 'node:crypto';
@@ -32,6 +33,9 @@ function endless(): Readable & { made: number } {
   const stream = Object.assign(new Readable({ read }), { made: 0 });
   return stream;
 }
+
+/** Like a file of busboy, which ends as if it were whole when it reaches its size limit. */
+const formFile = (): PassThrough & { truncated: boolean } => Object.assign(new PassThrough(), { truncated: false });
 
 /** A file in which a job notes what has happened to it. */
 function notesFile(): { notes: string; noted: () => string } {
@@ -102,6 +106,23 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
       await until('the input is destroyed', () => stream.destroyed);
     });
 
+    it('fails if a multipart parser has cut its file off', async () => {
+      const file = formFile();
+      const hash = call('hash', file);
+      file.truncated = true;
+      file.end(data);
+      await expect(hash).rejects.toMatchObject({ code: 'cancelled', cause: { code: 'limit' } });
+    });
+
+    it('reads a multipart file to its end when it fails, so that the parser goes on', async () => {
+      const file = formFile();
+      file.write(data);
+      await expect(call('refuses', file)).rejects.toThrow('no PDF');
+      file.end(data);
+      await until('the file is over', () => file.destroyed);
+      expect(file.readableEnded).toBe(true);
+    });
+
     it('ends when the reader of its result leaves', async () => {
       const { notes, noted } = notesFile();
       for await (const _ of await call<Readable>('endless', notes)) break;
@@ -111,6 +132,17 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
     it('passes the error of its stream to the reader', async () => {
       await expect(call<Readable>('breaks').then(text)).rejects.toThrow('the disk is gone');
     });
+  });
+
+  it('a failed upload closes the input of the program to which it is piped, in a process that lives on', async () => {
+    const [leaves, stays] = [new PassThrough(), new PassThrough()];
+    const start = (stream: Readable) =>
+      cluster.call('viaProgram', stream) as Promise<{ pid: number; stdout: Readable }>;
+    const [left, neighbour] = await Promise.all([start(leaves), start(stays)]);
+    leaves.destroy(new Error('reset'));
+    await until('the program has ended', () => !isAlive(left.pid));
+    stays.end('whole');
+    expect(await text(neighbour.stdout)).toBe('whole');
   });
 
   it('a signal ends the stream that a job has returned', async () => {

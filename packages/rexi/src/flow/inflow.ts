@@ -1,7 +1,24 @@
-import { Readable } from 'node:stream';
+import { Readable, type Writable } from 'node:stream';
 
 /** The bytes of a stream that one message carries at most. Each end buffers as many, so that it works while they travel. */
 export const flowWindow: number = 2 ** 19;
+
+/** Passes its error on through `pipe`. Otherwise the destination would wait for ever, and so would a program behind it. */
+class RemoteReadable extends Readable {
+  override pipe<T extends NodeJS.WritableStream>(destination: T, options?: { end?: boolean | undefined }): T {
+    if (options?.end === false) return super.pipe(destination, options);
+    const target: NodeJS.WritableStream & Partial<Pick<Writable, 'destroy' | 'writableEnded'>> = destination;
+    // Listeners of the error come first, and may end the destination in their own way.
+    const passOn = (): void => {
+      if (this.errored === null || target.writableEnded === true) return;
+      target.on('error', () => undefined).destroy?.(this.errored);
+    };
+    if (this.closed) passOn();
+    else this.once('close', passOn);
+    target.on('unpipe', (source) => source === this && this.off('close', passOn));
+    return super.pipe(destination, options);
+  }
+}
 
 /** The receiving end of a byte stream from another process: the stream that its reader gets. */
 export class Inflow {
@@ -14,7 +31,7 @@ export class Inflow {
   #wake: (() => void) | undefined;
 
   constructor(isWeb: boolean) {
-    this.#readable = new Readable({
+    this.#readable = new RemoteReadable({
       highWaterMark: flowWindow,
       read: () => {
         this.#hasRoom = true;

@@ -52,11 +52,7 @@ export class Outflow {
     // Another listener or a `pipe` may make it flow before the first `next`, or beyond a window.
     if (this.#stream.readableFlowing !== true) this.#stream.pause();
     this.#stream.on('data', this.#add).on('resume', this.#pauseIfFull);
-    finished(this.#stream, { writable: false }, (error) => {
-      // A request of HTTP/2 that its client has aborted ends as if it were whole.
-      const isCutOff = Reflect.get(stream, 'aborted') === true;
-      this.#settle(error ?? (isCutOff ? new Error('aborted') : 'ended'));
-    });
+    finished(this.#stream, { writable: false }, (error) => this.#settle(error ?? endOf(stream)));
   }
 
   /** Returns at most a window, and no bytes only at the end. One call at a time. @throws the error of the stream */
@@ -80,9 +76,7 @@ export class Outflow {
     this.#end = undefined;
     this.#settle(new ClusterError('closed', 'The stream was released.'));
     this.#stream.off('data', this.#add).off('resume', this.#pauseIfFull);
-    // To destroy an HTTP request would close the connection that its response needs.
-    const isRequest = 'httpVersion' in this.#stream && typeof Reflect.get(this.#stream, 'method') === 'string';
-    if (isRequest) this.#stream.resume();
+    if (mustBeDrained(this.#stream)) this.#stream.resume();
     else this.#stream.destroy();
   }
 
@@ -122,6 +116,19 @@ export class Outflow {
     this.#wake?.();
     if (end !== 'ended') this.onError?.(end);
   }
+}
+
+/** An aborted request of HTTP/2 ends as if it were whole, and so does a file that busboy has cut off. */
+function endOf(stream: ByteStream): 'ended' | Error {
+  if (Reflect.get(stream, 'aborted') === true) return new Error('aborted');
+  if (Reflect.get(stream, 'truncated') !== true) return 'ended';
+  return new ClusterError('limit', 'The multipart parser has cut the file off. To accept it, raise `limits.fileSize`.');
+}
+
+/** To destroy an HTTP request would close the connection that its response needs, and to destroy a file of busboy would stall its form. */
+function mustBeDrained(stream: Readable): boolean {
+  const isRequest = 'httpVersion' in stream && typeof Reflect.get(stream, 'method') === 'string';
+  return isRequest || typeof Reflect.get(stream, 'truncated') === 'boolean';
 }
 
 /** Tiny chunks take far more memory than their bytes. */
