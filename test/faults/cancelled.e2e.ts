@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { PassThrough } from 'node:stream';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { hasEnded, OneExecutorNodes } from '../harness/one-executor.ts';
@@ -59,13 +60,45 @@ describe('A shared process with a cancelled job', () => {
       const neighbour = cluster.stream('worksQuietly', { kind });
       let pid: unknown = 0;
       while (pid === 0) ({ value: pid } = await neighbour.next());
-      for await (const _ of cluster.stream('ignoresItsSignal')) break;
+      for await (const _ of cluster.stream('pollsForEver')) break;
       await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
       expect(hasEnded(pid)).toBe(false);
       await neighbour.return();
       await until('its process has ended', () => hasEnded(pid));
     },
   );
+
+  it.concurrent('lives if that job only waits, although the others make no progress', async (test) => {
+    const { cluster } = await nodes.borrow(test);
+    const neighbour = cluster.stream('ignoresItsSignal');
+    const { value: pid } = await neighbour.next();
+    for await (const _ of cluster.stream('ignoresItsSignal')) break;
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+    expect(hasEnded(pid)).toBe(false);
+    await neighbour.return();
+    await until('its process has ended', () => hasEnded(pid));
+  });
+
+  it.concurrent('is killed if that job goes on working, and the others make no progress', async (test) => {
+    const { cluster } = await nodes.borrow(test);
+    const neighbour = cluster.stream('ignoresItsSignal');
+    await neighbour.next();
+    for await (const _ of cluster.stream('pollsForEver')) break;
+    await expect(neighbour.next()).rejects.toThrow('patience of');
+  });
+
+  it.concurrent('lives while another job waits for its upload', async (test) => {
+    const { cluster } = await nodes.borrow(test);
+    const upload = new PassThrough();
+    let hasBegun = false;
+    const length = cluster.call('countsBytes', upload, { onProgress: () => (hasBegun = true) }).catch(String);
+    await until('the job has begun', () => hasBegun);
+    const pid = await cluster.call('pidShared');
+    for await (const _ of cluster.stream('pollsForEver')) break;
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+    upload.end('late');
+    expect(await length).toBe(4);
+  });
 
   it('lives while a connection that the job has opened brings data, which may be for others', async (test) => {
     const { cluster } = await nodes.borrow(test);
@@ -83,7 +116,7 @@ describe('A shared process with a cancelled job', () => {
     const { cluster } = await nodes.borrow(test);
     const neighbour = cluster.stream('readsFiles');
     const { value: pid } = await neighbour.next();
-    for await (const _ of cluster.stream('ignoresItsSignal')) break;
+    for await (const _ of cluster.stream('pollsForEver')) break;
     await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
     expect(hasEnded(pid)).toBe(false);
     await neighbour.return();

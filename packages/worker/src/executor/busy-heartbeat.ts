@@ -17,6 +17,9 @@ const tickMs = 100;
  */
 const maxTickMs = 10_000;
 
+/** Aborted jobs only wait if they have taken no step for this many ticks. */
+const quietTicks = 20;
+
 /** If the event loop is busy for more than this fraction of the time, a job may be starved. */
 const starved = 0.8;
 
@@ -30,8 +33,8 @@ export interface Crowd {
   readonly current: HostedTask | undefined;
   /** Whether the running code, which belongs to no running job, may work for one: a kept client does, and a job that is not tracked. */
   readonly mayBeForJobs: boolean;
-  /** Whether a stream is ahead of its reader. That is progress too: a slow reader gives credit only now and then. */
-  readonly waitsForReader: boolean;
+  /** Whether a job waits for its caller to read rows or bytes, or to send bytes. That is progress too: a caller may pause for long. */
+  readonly waitsForCaller: boolean;
 }
 
 /**
@@ -50,6 +53,8 @@ export class BusyHeartbeat {
   /** The use of the event loop when `mayStarve` was last asked about a job. */
   readonly #uses: WeakMap<HostedTask, ReturnType<typeof globalThis.performance.eventLoopUtilization>> = new WeakMap();
   #ticks = 0;
+  /** The tick in which an aborted job has last taken a step. */
+  #abortedStepAt = 0;
   #last: HostedTask | undefined;
   #heartbeatAt = 0;
   /** Whether a job that was not aborted has taken a step since the last heartbeat. */
@@ -108,6 +113,7 @@ export class BusyHeartbeat {
   #count(task: HostedTask | undefined): void {
     const isFirst = task !== undefined && task.steppedAt !== this.#ticks;
     if (isFirst) task.steppedAt = this.#ticks;
+    if (task?.state === 'aborting') this.#abortedStepAt = this.#ticks;
     this.#last = task;
     this.#hasProgress ||= task === undefined ? this.#crowd.mayBeForJobs : task.state !== 'aborting';
     const now = this.#clock.now();
@@ -126,7 +132,8 @@ export class BusyHeartbeat {
   #tick(): void {
     this.#ticks += 1;
     this.#last = undefined;
-    this.#hasProgress ||= this.#crowd.waitsForReader;
+    // Aborted jobs that only wait do no harm, so beside them it is enough that the event loop turns.
+    this.#hasProgress ||= this.#ticks - this.#abortedStepAt > quietTicks || this.#crowd.waitsForCaller;
     if (this.#crowd.isCrowded) return this.#scheduleTick();
     this.#hook.disable();
     this.#cpuAtTick = undefined;

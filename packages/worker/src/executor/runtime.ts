@@ -250,7 +250,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       this,
       () => this.#tasks.values(),
       (task) =>
-        this.#agentRequests.isWaiting || this.waitsForReader ? 'own' : (this.#leftovers.awaitedBy?.(task) ?? 'own'),
+        this.#agentRequests.isWaiting || this.waitsForCaller ? 'own' : (this.#leftovers.awaitedBy?.(task) ?? 'own'),
     );
   }
 
@@ -328,8 +328,10 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     return owner instanceof RunningTask && !owner.isOver ? owner : undefined;
   }
 
-  get waitsForReader(): boolean {
-    return [...this.#tasks.values()].some((task) => task instanceof StreamTask && task.isAhead);
+  get waitsForCaller(): boolean {
+    return [...this.#tasks.values()].some(
+      (task) => task.context.waitsForClient || (task instanceof StreamTask && task.isAhead),
+    );
   }
 
   get mayBeForJobs(): boolean {

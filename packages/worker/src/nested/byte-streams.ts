@@ -30,10 +30,17 @@ export class ByteStreams {
   #outflows: readonly Outflow[] = [];
   #failure: Error | undefined;
   #waitedMs = 0;
+  /** The reads and writes that have taken long, and have no answer yet. */
+  #slowAsks = 0;
 
   constructor(port: StreamsPort, request: number) {
     this.#port = port;
     this.#request = request;
+  }
+
+  /** Whether the job waits for a slow caller. */
+  get isWaiting(): boolean {
+    return this.#slowAsks > 0 && this.#failure === undefined;
   }
 
   /** Fetches bytes as the job reads them. Resolves when each stream has ended or failed, or was left. */
@@ -112,7 +119,9 @@ export class ByteStreams {
     if (early !== undefined) return answer;
     // If the node has too many waiting jobs, this one keeps its slot.
     const isLent = await this.#port.ask('wait-for-client', empty).then(Boolean, nothing);
+    this.#slowAsks += 1;
     await answer.catch(nothing);
+    this.#slowAsks -= 1;
     if (isLent === true) await this.#port.ask('go-on', empty);
     return answer;
   }

@@ -222,6 +222,10 @@ export class TaskContext implements JobContext {
     return this.#cluster?.sendOrder.pending;
   }
 
+  get waitsForClient(): boolean {
+    return this.#streams?.isWaiting === true;
+  }
+
   /** The byte streams in its arguments and its result. */
   streams(): ByteStreams {
     const task = this.#task;

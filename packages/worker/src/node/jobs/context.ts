@@ -7,6 +7,7 @@ import type { JobMetrics } from '../metrics/job-metrics.ts';
 import type { Replicas } from '../shards/replicas.ts';
 import type { Backpressure } from './backpressure.ts';
 import type { Exits } from './exits.ts';
+import type { Job } from './job.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobsPort } from './jobs-port.ts';
 import type { NoticeSender } from './notice-sender.ts';
@@ -25,6 +26,7 @@ export interface JobsContext {
   readonly noticeSender: NoticeSender;
   readonly exits: Exits;
   readonly parents: Parents;
+  readonly slowClients: { has(job: Job): boolean };
   readonly extensions: readonly Extension[];
   readonly replicas: Replicas;
   readonly history: History;

@@ -99,7 +99,7 @@ export class Jobs implements JobsContext {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
-  readonly #slowClients: SlowClients = new SlowClients(this, (job) => this.#placeAgain(job));
+  readonly slowClients: SlowClients = new SlowClients(this, (job) => this.#placeAgain(job));
   readonly #floods: Floods = new Floods();
   readonly #maps: MapLimiter = new MapLimiter(this, (job) => this.#placeOrFail(job));
   /** The names of the jobs that change their shard. */
@@ -121,7 +121,7 @@ export class Jobs implements JobsContext {
       place: (job) => this.#placeAgain(job),
       ping: (job) => this.#ping(job),
     });
-    this.parents = new Parents(options.lanes, executors, parentAdmission, this.#slowClients);
+    this.parents = new Parents(options.lanes, executors, parentAdmission, this.slowClients);
     this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes ? name : []));
     this.replicas = new Replicas(
       () => this.all.flatMap(({ kind, entry, task }) => (kind.host ? [] : { part: task.shard, writes: entry.writes })),
@@ -304,7 +304,7 @@ export class Jobs implements JobsContext {
   }
 
   #holds(job: Job): boolean {
-    return this.#slowClients.diverts(job) || this.parents.admission.holds(job);
+    return this.slowClients.diverts(job) || this.parents.admission.holds(job);
   }
 
   #granted(job: Job, executor: Executor, wasSent: boolean): void {

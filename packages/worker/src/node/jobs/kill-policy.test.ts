@@ -76,6 +76,48 @@ it('A blocked executor with other jobs gets 5 s after a caller has cancelled', a
   expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
 });
 
+describe('The executor of a job that waited for its client', () => {
+  async function waiting(job: keyof typeof scripts): Promise<JobsBench> {
+    const b = await beside(job, 'longer');
+    b.jobs.parents.suspend(b.jobs.all[0] as never, true);
+    return b;
+  }
+
+  it.each([
+    { job: 'spins', after: 'its timeout', end: expire },
+    { job: 'spins', after: 'its client has left', end: leave },
+    { job: 'waits', after: 'it has read the abort', end: leave },
+  ] as const)('may be blocked for a minute after $after', async ({ job, end }) => {
+    const b = await waiting(job);
+    await end(b);
+    await b.clock.pass(59_000);
+    expect(exits(b)).toEqual([]);
+    await b.clock.pass(7_000);
+    expect(b.said(2)[0]).toMatch(/^exit executor_lost/);
+  });
+
+  it.each([
+    {
+      by: 'the end of its session',
+      end: (b: JobsBench) => b.jobs.termination.endSession(b.session, 'down', 'guardian'),
+    },
+    {
+      by: 'the guardian',
+      end: (b: JobsBench) =>
+        void b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace: 250, counters: [1] }, 'guardian'),
+    },
+  ])('gets only the grace from $by, also after a timeout', async ({ end }) => {
+    for (const hasExpired of [false, true]) {
+      const b = await waiting('spins');
+      if (hasExpired) expire(b);
+      await b.clock.pass(1_000);
+      end(b);
+      await b.clock.pass(250);
+      expect(b.jobs.all).toEqual([]);
+    }
+  });
+});
+
 it('Jobs that are cancelled together share one measurement of their executor', async () => {
   const b = await beside('waits', 'long');
   const usage = vi.fn(() => ({ cpu: 0 }));

@@ -12,6 +12,9 @@ import type { JobsContext } from './context.ts';
  */
 export const lingerTime = 5_000;
 
+/** How long the executor of a slow client's job may be blocked, in ms. Its neighbours may be functions that are written to compute. */
+export const slowClientBlockTime = 60_000;
+
 /**
  * An executor without an answer is blocked if it computes for this part of a grace period without a step of a job. Processor time
  * counts, so that a short step does not look long on a busy machine.
@@ -44,15 +47,15 @@ export interface StopOptions {
    * exceeded a limit.
    */
   readonly surely: boolean;
-  /** Whether a living caller has cancelled it. Then a blocked executor with other jobs gets `lingerTime`. Default: no. */
-  readonly isCancelled?: boolean;
+  /** How long a blocked executor with other jobs is spared, in ms. Default: 0. */
+  readonly blockTime?: number;
 }
 
 /**
  * Decides for `Termination` when the executor of a job that was asked to end is killed.
  * A job without neighbours is killed after its grace period. A job with neighbours may
  * just be waiting. It does no harm while the executor's event loop runs, so it stays until the other jobs have ended,
- * or have made no progress for `lingerTime`.
+ * or the executor has reported no progress for `lingerTime`. `BusyHeartbeat` says what counts as progress.
  */
 export class KillPolicy {
   readonly #jobs: JobsContext;
@@ -60,8 +63,8 @@ export class KillPolicy {
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
   /** Jobs that must end even if their neighbours do. */
   readonly #mustEnd: WeakSet<Job> = new WeakSet();
-  /** Jobs that end for no other reason than their caller's wish. */
-  readonly #cancelled: WeakSet<Job> = new WeakSet();
+  /** See `StopOptions.blockTime`. */
+  readonly #blockTimes: WeakMap<Job, number> = new WeakMap();
   readonly #baselines: WeakMap<Executor, { readonly at: number; readonly cpu: number | undefined }> = new WeakMap();
 
   constructor(jobs: JobsContext) {
@@ -69,19 +72,14 @@ export class KillPolicy {
   }
 
   /** Asks the job in `executor` to end. `hasBegun`: whether its code may have run. */
-  ask(job: Job, executor: Executor, { grace, reason, surely, isCancelled }: StopOptions, hasBegun: boolean): void {
+  ask(job: Job, executor: Executor, { grace, reason, surely, blockTime = 0 }: StopOptions, hasBegun: boolean): void {
     const { clock, constants, table } = this.#jobs;
     const { killGrace } = constants;
     const asked = clock.now();
     const isBlocked = blockWatch(executor, killGrace, this.#baselineOf(executor));
     let { steps } = executor;
     if (surely) this.#mustEnd.add(job);
-    if (isCancelled === true) this.#cancelled.add(job);
-    // A long step may be a neighbour's, or end soon.
-    const mayBlock = (): boolean =>
-      this.#cancelled.has(job) &&
-      clock.now() - asked < lingerTime &&
-      table.in(executor).some(({ state }) => state !== 'dying');
+    this.#blockTimes.set(job, blockTime);
     const check = (): void => {
       if (!table.hasNeighbours(job)) return this.#kill(job, 'grace');
       // Without a step it may yet turn out to be blocked, however long a busy machine takes to show that.
@@ -91,7 +89,7 @@ export class KillPolicy {
       if (!hasBegun) job.wait = clock.after(killGrace, check);
       else if (this.#mustEnd.has(job)) this.#kill(job, 'grace');
       else if (job.isAborting) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
-      else if (isBlocked() && !mayBlock()) this.#kill(job, blockedLoop);
+      else if (isBlocked() && !this.#mayBlock(job, executor, clock.now() - asked)) this.#kill(job, blockedLoop);
       else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
       else job.wait = clock.after(killGrace, check);
     };
@@ -101,6 +99,12 @@ export class KillPolicy {
       !table.hasNeighbours(job) || (this.#mustEnd.has(job) && job.kind.host?.killsProcess(job, 'grace') === true);
     if (executor.awaitsExit === true) this.#flushBy(asked + ms, flushTime(ms), job, isLast);
     executor.abort(job.task.id, reason);
+  }
+
+  /** A long step may be a neighbour's, or end soon. */
+  #mayBlock(job: Job, executor: Executor, ms: number): boolean {
+    const isInTime = ms < (this.#blockTimes.get(job) ?? 0);
+    return isInTime && this.#jobs.table.in(executor).some(({ state }) => state !== 'dying');
   }
 
   #baselineOf(executor: Executor): number | undefined {
@@ -115,7 +119,7 @@ export class KillPolicy {
   /** A job that was asked before is ended again, perhaps more strictly. `isCancelled`: by its caller again. */
   askAgain(job: Job, grace: number, surely: boolean, isCancelled: boolean = false): void {
     if (job.hasReturned) return;
-    if (!isCancelled) this.#cancelled.delete(job);
+    if (!isCancelled) this.#blockTimes.delete(job);
     // A hosted job must still have its time, since others use its process.
     if (grace === 0 && job.kind.host !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
     if (grace === 0) return killExecutor(job, 'kill');
@@ -172,13 +176,15 @@ export class KillPolicy {
     const lingering = this.#lingering.get(executor) ?? new Set();
     this.#lingering.set(executor, lingering.add(job));
     const isHeldUp = queueWatch(executor, clock);
+    const began = clock.now();
+    const mayWaitAgain = (): boolean => isHeldUp() || this.#mayBlock(job, executor, clock.now() - began + lingerTime);
     const check = (): void => {
       // A hosted job holds up those behind it, and an inline job has no process to end with.
       if (host !== undefined || executor.isolation === 'inline') return this.#kill(job, lingered);
       if (executor.progress !== progress) {
         executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
         this.#linger(job, executor, clock.now() + lingerTime);
-      } else if (isHeldUp()) job.wait = clock.after(lingerTime, check);
+      } else if (mayWaitAgain()) job.wait = clock.after(lingerTime, check);
       else this.#kill(job, lingered);
     };
     job.wait = clock.after(until - clock.now(), check);

@@ -51,6 +51,11 @@ export class SlowClients implements WaitListener {
     if (this.#sharing.delete(job)) this.#release();
   }
 
+  /** Whether the job waits for its client, or shares a process only because others do. Messages to actors have their own rules. */
+  has(job: Job): boolean {
+    return job.kind.host === undefined && (this.#waiting.has(job) || this.#sharing.has(job));
+  }
+
   /** Takes the job over if it must not have a process of its own. Returns whether it has. */
   diverts(job: Job): boolean {
     if (this.#waiting.size === 0 || !runsAlone(job)) return false;

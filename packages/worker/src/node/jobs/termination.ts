@@ -8,7 +8,7 @@ import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
 import { LateWorkWatch } from './late-work-watch.ts';
-import { killExecutor, KillPolicy } from './kill-policy.ts';
+import { killExecutor, KillPolicy, lingerTime, slowClientBlockTime } from './kill-policy.ts';
 
 // How a job ends:
 //
@@ -195,7 +195,14 @@ export class Termination {
     if (job.kind.host?.end(job, job.executor, reason, surely) === true) return;
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
-    this.#killPolicy.ask(job, job.executor, { ...options, isCancelled: cause === undefined }, begun);
+    this.#killPolicy.ask(job, job.executor, { ...options, blockTime: this.#blockTimeOf(job, cause) }, begun);
+  }
+
+  /** Only the wish or the timeout of a living caller can wait for a blocked executor. */
+  #blockTimeOf(job: Job, cause: Reason | undefined): number {
+    const isByCaller = cause === undefined || cause.code === 'deadline' || cause.code === 'timeout';
+    if (isByCaller && this.#jobs.slowClients.has(job)) return slowClientBlockTime;
+    return cause === undefined ? lingerTime : 0;
   }
 
   /** Ends a job whose session or node is over. Neither its neighbours nor an earlier grace period extend `grace`. */
