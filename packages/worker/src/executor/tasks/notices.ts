@@ -131,7 +131,10 @@ export class Notices {
     // Dropped lines are reported at one position, so no lines are added until then.
     const { room = 1 } = this.#options;
     const fits = this.#lines.length < room * maxLines && this.#lineBytes + line.length <= room * maxLineBytes;
-    if (!fits || this.#dropped > 0) return void (this.#dropped += 1);
+    if (!fits || this.#dropped > 0) {
+      this.#dropped += 1;
+      return;
+    }
     this.#lines.push(line);
     this.#lineBytes += line.length;
   }
