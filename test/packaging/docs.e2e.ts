@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '@muster/cli';
@@ -51,6 +52,7 @@ const runApart = [
   'docs/guides/run-from-a-terminal.md: backup.ts',
   'docs/guides/run-nodes.md: main.ts',
   'docs/guides/tracing.md: tracer.ts',
+  'docs/guides/uploads.md: service.ts',
   'docs/guides/stream-brokers.md: archive.ts',
   'docs/guides/stream-brokers.md: camera.ts',
   'docs/reference/extending.md: bucket.test.mjs',
@@ -122,6 +124,16 @@ describe('The program in', () => {
     const thumbnail = Buffer.from(await (await post('hills.jpg')).arrayBuffer());
     // The format and the width, from the header. Loading sharp here would change the environment of other tests.
     expect([thumbnail.toString('latin1', 8, 16), thumbnail.readUInt16LE(26)]).toEqual(['WEBPVP8 ', 200]);
+  });
+
+  it('docs/guides/uploads.md answers an upload with its compressed bytes', async () => {
+    const port = await freePort();
+    start([printed.path('docs/guides/uploads.md', 'service.ts')], { PORT: String(port) });
+    const body = Array.from({ length: 300_000 }, (_, at) => at).join();
+    const post = (): Promise<Response | undefined> =>
+      fetch(`http://127.0.0.1:${port}`, { method: 'POST', body }).catch(() => undefined);
+    const response = await until('the server answers', post, 60_000);
+    expect(String(gunzipSync(await response.arrayBuffer())) === body).toBe(true);
   });
 
   it('README.md averages over a folder of Parquet files', async () => {
