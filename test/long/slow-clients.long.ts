@@ -10,8 +10,8 @@ const seed = LongRun.seed();
 
 /** So many that most of them share processes. */
 const clientCount = 48;
-/** A client that stays pauses for up to this many ms: longer than a cancelled job may linger without progress beside it. */
-const maxPauseMs = 12_000;
+/** Some clients pause for this many ms more than the rest, so that their processes are silent beside cancelled jobs. */
+const silenceMs = 18_000;
 
 interface Client {
   readonly does: 'stay' | 'leave' | 'time out';
@@ -25,8 +25,9 @@ interface Client {
 function drawClient(random: LongRun): Client {
   const does = random.pick(['stay', 'stay', 'leave', 'time out'] as const);
   const bytes = Buffer.alloc(1 + random.int(1_000_000), `${random.int(2 ** 30)}`);
-  const pauseMs = 4_000 + random.int(does === 'stay' ? maxPauseMs - 4_000 : 3_000);
-  return { does, bytes, first: random.int(bytes.length), pauseMs, computesMs: random.pick([0, 0, 800]) };
+  const isLate = does === 'stay' && random.int(2) === 0;
+  const pauseMs = 4_000 + random.int(2_000) + (isLate ? silenceMs : 0);
+  return { does, bytes, first: random.int(bytes.length), pauseMs, computesMs: isLate ? 0 : random.int(1_000) };
 }
 
 it(`Slow clients get their bytes while others leave or time out (MUSTER_SEED=${seed})`, async () => {
