@@ -119,11 +119,11 @@ export class SimulatedNode {
     this.#running.add(end);
     ledger.begin(start, args, machine.name);
     const ms = world.int(world.isCalm ? 100 : world.pick([5, 100, 1_000, 10_000, 25_000]));
-    const { isParent = false, number = 0 } = (unpack(args) ?? {}) as Partial<Numbered>;
+    const { isParent = false, isHandler = false, number = 0 } = ledger.jobs.get(start.id) ?? {};
     const work = (): void => this.#later(ms, () => end(this.#outcomeOf(start)));
     const queue = (): Queue => this.#queueIn(start, () => this.#running.has(end));
-    if (isParent) this.#split(queue(), start, number).then(work, () => end(crashed));
-    else if (ledger.jobs.get(start.id)?.isHandler === true) this.#mail(queue(), start).then(work, work);
+    if (isParent) this.#split(queue(), start, number).then(work, () => end(this.#failure()));
+    else if (isHandler) this.#mail(queue(), start).then(work, work);
     else work();
     if (world.chance(0.2)) machine.after(ms / 2, () => events.progress(packValue(ms, 'progress')));
     return {
@@ -131,6 +131,8 @@ export class SimulatedNode {
         if (world.bug === 'the runner reports an end before the death') report(interrupted);
         // A node that hangs does not hear of the kill.
         if (world.isCalm || world.chance(0.6)) this.#later(world.int(confirmMs), () => end(interrupted));
+        // Other jobs end by themselves in that time, but the children of this one may have no other node.
+        else if (isParent) this.#later(25_000, () => end(interrupted));
       },
       abandon: () => {
         if (world.bug === 'the runner waits for a kill for ever') return;
@@ -170,7 +172,8 @@ export class SimulatedNode {
       };
       return queue.result(await this.#addChild(queue, { number, parent }, options));
     };
-    await Promise.allSettled([-2 * own, -2 * own - 1].map(page));
+    const ends = await Promise.allSettled([-2 * own, -2 * own - 1].map(page));
+    if (ends.some(({ status }) => status === 'rejected') && this.#world.chance(0.8)) throw new Error('no page');
   }
 
   /** Checks that a completed child is not repeated, and that a failed one is tried again. */
@@ -188,9 +191,13 @@ export class SimulatedNode {
     return id;
   }
 
+  #failure(): Outcome {
+    return { is: 'failed', error: { name: 'Error', message: 'no' }, isFinal: this.#world.chance(0.2) };
+  }
+
   #outcomeOf({ fence }: Start): Outcome {
     const world = this.#world;
-    if (world.chance(0.1)) return { is: 'failed', error: { name: 'Error', message: 'no' }, isFinal: world.chance(0.2) };
+    if (world.chance(0.1)) return this.#failure();
     if (world.chance(0.1)) return world.pick([crashed, { is: 'later', ms: world.int(2_000) }]);
     if (world.extra(0.03)) return { is: 'later', ms: world.int(2_000), holds: world.pick(['key', 'queue']) };
     const result: Numbered = { number: fence, padding: world.chance(0.03) ? padding : undefined };

@@ -56,7 +56,9 @@ export class Service {
   /** Cancels, retries or removes a recent child, or its parent. */
   #meddle(): void {
     const [world, { jobs, dismissed }] = [this.#world, this.#ledger];
-    const [child, entry] = world.pick([...jobs].filter(([, job]) => job.parent).slice(-6)) ?? [];
+    const children = [...jobs].filter(([, job]) => job.parent !== undefined && !job.isRemoved);
+    const failed = children.filter(([, job]) => job.state === 'failed');
+    const [child, entry] = world.pick(world.pick([children.slice(-6), failed])) ?? [];
     if (child === undefined) return;
     const id = world.pick([child, entry?.parent ?? child]);
     const method = world.pick(['cancel', 'retry', 'retry', 'remove']);
@@ -111,7 +113,10 @@ export class Service {
         const { state, startedAt = -1 } = this.#entry(id) ?? {};
         world.check(state === 'cancelled' || startedAt >= at, `${id} has not started after the add ${number}.`);
       });
-    if (world.chance(0.3)) await this.#result(id);
+    if (args.isParent === true || world.chance(0.3)) await this.#result(id);
+    if (args.isParent !== true) return;
+    calls.retried.add(id);
+    await this.queue.retry(id);
   }
 
   async #result(id: string): Promise<void> {
