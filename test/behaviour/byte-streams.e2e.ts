@@ -4,7 +4,7 @@ import { Cluster } from 'muster';
 import { bytesResponse, sendBytes } from 'muster/http';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -88,7 +88,7 @@ describe.each(['Cluster.start', 'a node'])('With %s', (where) => {
       const { notes, noted } = notesFile();
       const stream = endless();
       const failure = call('stalls', { stream, notes }).catch((error: unknown) => error);
-      await until('the job reads', () => stream.made > 1_000_000);
+      await until('the job reads', () => existsSync(`${notes}.read`));
       await throughout('the upload waits', 300, () => stream.made < 12_000_000);
       stream.destroy(new Error('reset'));
       expect(await failure).toMatchObject({ code: 'cancelled', cause: { message: 'reset' } });

@@ -58,7 +58,7 @@ describe('an executor', () => {
 
   it('tells the pool which jobs there are', async () => {
     const undeclared = { isolation: 'shared', lane: 'default', idempotent: false, resumable: false, ranged: false };
-    expect(common.pool.jobs.get('rows')).toEqual({ name: 'rows', stream: true, ...undeclared });
+    expect(common.pool.jobs.get('rows')).toEqual({ name: 'rows', stream: true, spreads: true, ...undeclared });
     expect(common.pool.jobs.get('constructor')).toBeUndefined();
     expect(await (await borrow('constructor')).end()).toMatchObject({ type: 'failed', code: 'unknown_job' });
   });
