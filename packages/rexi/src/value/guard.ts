@@ -177,6 +177,7 @@ class Scan {
     this.#skip(length);
     const payload = this.#bytes.subarray(start, this.#position);
     if (token === 0xd4 && type === Ext.undefined && payload[0] === 0) return;
+    if (type === Ext.typed) this.binaryBytes += length;
     // V8 hashes only 64 bits of a bigint. Colliding ones in a Set would make each insertion slow.
     if (type === Ext.big && this.#within === SET) refuse('a big integer in a Set');
     this.#weigh(extWeight(type, payload) ?? refuse(`an extension of type ${type}`));
