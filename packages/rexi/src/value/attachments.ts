@@ -133,8 +133,10 @@ export function withInflows<T>(found: Inflow[], run: () => T): T {
 /** Undefined: the fields are invalid. */
 export function reviveBlob({ bytes, type, name, lastModified }: Record<string, unknown>): Blob | undefined {
   if (!(bytes instanceof Uint8Array) || typeof type !== 'string') return undefined;
-  if (typeof name !== 'string') return new Blob([bytes], { type });
-  return new File([bytes], name, { type, lastModified: Number(lastModified) });
+  // The types of browsers want to know that the memory is not shared.
+  const parts = [new Uint8Array(bytes.buffer as ArrayBuffer, bytes.byteOffset, bytes.length)];
+  if (typeof name !== 'string') return new Blob(parts, { type });
+  return new File(parts, name, { type, lastModified: Number(lastModified) });
 }
 
 /** Undefined: the fields are invalid. */
