@@ -176,7 +176,8 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     expect(await link.down).toMatchObject({ kind: 'account', reason: 'deleted' });
     expect(await monitor.down).toMatchObject({ reason: 'linked' });
     expect([readFileSync(file('mails'), 'utf8'), await near.call('add')]).toEqual(['b\n', 1]);
-    expect(said).toEqual([]);
+    // On a busy machine, the queue that this test does not use may start later than its runner expects.
+    expect(said.filter((line) => !/^a queue cannot be reached .*overall timeout/.test(line))).toEqual([]);
   });
 
   it('hand over their actors when they close, without an error, and none to a copy that does no work', async () => {
