@@ -161,7 +161,7 @@ async function graphile({ url }) {
   const logger = new Logger(() => () => undefined);
   const taskList = { job: () => undefined };
   const runner = await run({ connectionString: url, concurrency: 8, logger, noHandleSignals: true, taskList });
-  runner.events.on('job:complete', ({ job }) => done.emit(/** @type {any} */ (job.payload).key));
+  runner.events.on('job:complete', ({ job }) => done.emit(/** @type {{ key: string }} */ (job.payload).key));
   async function result(/** @type {Rows} */ rows, /** @type {string} */ key) {
     await Promise.all([once(done, key), runner.addJob('job', { key, rows })]);
   }
