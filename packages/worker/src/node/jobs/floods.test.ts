@@ -29,3 +29,17 @@ it('A flood ends with a pause, or with a long stream', () => {
   floods.leave('rows', 20, 0, 1_000);
   expect(floods.groupOf('rows', 99, 1_000)).toBe(99);
 });
+
+it('A flood outlasts a few streams that a busy machine has slowed, but not many', () => {
+  const floods = after({});
+  const endSlowly = (count: number): void => {
+    for (let request = 20; request < 20 + count; request += 1) {
+      floods.enter('rows', request);
+      floods.leave('rows', request, 1_000, 1_120);
+    }
+  };
+  endSlowly(3);
+  expect(floods.groupOf('rows', 99, 1_120)).toBe('rows');
+  endSlowly(10);
+  expect(floods.groupOf('rows', 99, 1_120)).toBe(99);
+});

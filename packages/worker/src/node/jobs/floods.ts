@@ -3,17 +3,23 @@ import type { Group } from '../../contract/executor.ts';
 /** A stream is short if it ends within this time, in ms. A process takes longer to start. */
 const shortMs = 50;
 
-/** A flood begins after this many short streams in a row that overlap with later requests. */
+/** A stream is long if it lasts beyond this time, in ms. One in between may only have met a cold process or a busy machine. */
+const longMs = 250;
+
+/** A flood begins after this many short streams that overlap with later requests. Each stream in between counts against them. */
 const floodSize = 16;
 
-/** A flood is over when no such stream has ended for this long, in ms. */
+/** No more are counted, so that a flood ends soon after its streams have become slower. */
+const maxCounted = 100;
+
+/** A flood is over when no stream has ended for this long, in ms. */
 const pauseMs = 100;
 
 interface Traffic {
   /** Number of streams that wait or run. */
   open: number;
   latestRequest: number;
-  /** The short streams in a row, and when the last of them ended. */
+  /** The count of short streams, and when the last stream ended. */
   short: number;
   endedAt: number;
 }
@@ -38,11 +44,11 @@ export class Floods {
     traffic.open -= 1;
     if (began === undefined) return;
     // Streams that share a process delay each other, so each of the others adds a millisecond.
-    if (now - began > shortMs + traffic.open) traffic.short = 0;
-    else if (request !== traffic.latestRequest) {
-      traffic.short = now - traffic.endedAt > pauseMs ? 1 : traffic.short + 1;
-      traffic.endedAt = now;
-    }
+    const ms = now - began - traffic.open;
+    if (ms > longMs || began - traffic.endedAt > pauseMs) traffic.short = 0;
+    if (ms > shortMs) traffic.short = Math.max(0, traffic.short - 1);
+    else if (request !== traffic.latestRequest) traffic.short = Math.min(maxCounted, traffic.short + 1);
+    traffic.endedAt = now;
   }
 
   groupOf(name: string, request: number, now: number): Group {
