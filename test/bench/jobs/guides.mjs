@@ -80,9 +80,9 @@ export const step = checkpoint(async (/** @type {{ name: string, rows: Rows }} *
 });
 export const nothing = checkpoint(async () => 'token');
 
-/** @param {{ key: string, storage: any }} args @param {Context} ctx */
-export async function stage({ key, storage }, ctx) {
-  const batches = await BatchClient.open({ catalog: ctx.cluster.actor('catalog', key), storage });
+/** @param {{ partition: string, storage: any }} args @param {Context} ctx */
+export async function stage({ partition, storage }, ctx) {
+  const batches = await BatchClient.open({ catalog: ctx.cluster.actor('catalog', 'guides'), storage, partition });
   await batches.stage('copy', { reads: ['rows'] }, ({ rows }) => ({ copy: /** @type {Rows} */ (rows) }));
   await batches.close();
 }

@@ -128,11 +128,12 @@ function runs(cluster) {
       await engine.execute({ backTo: 'publish' }).done;
     },
     async 'pipeline/stage'(rows) {
-      const key = randomUUID();
-      const batches = await BatchClient.open({ catalog: cluster.actor('catalog', key), storage });
+      // A catalog has a process of its own, so a service keeps one, and gives each piece of work a partition.
+      const partition = randomUUID();
+      const batches = await BatchClient.open({ catalog: cluster.actor('catalog', 'guides'), storage, partition });
       await batches.put({ rows });
       await batches.finish();
-      await cluster.call('stage', { key, storage });
+      await cluster.call('stage', { partition, storage });
       const { copy } = await batches.get(await batches.list(['copy']));
       await batches.close();
       return copy;
