@@ -1,5 +1,5 @@
 import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, expect, it } from 'vitest';
@@ -48,10 +48,35 @@ it('Calls wait for a queue that is reading its log, and one that gives up names 
   expect(await patient).toMatchObject({ waiting: 1 });
 });
 
+it.skipIf(lacksPostgres()).each(['events', 'snapshot'])(
+  'A start reads few of the large values in the %s of a queue, and finds them all',
+  async (where) => {
+    const config = { kind: 'postgres', url: await newDatabase(await lazyServer()) } as const;
+    const args = argsFor(lab, where, config);
+    const { node, queue } = await start(lab, where, { args });
+    const ids = await fill(queue);
+    const uploads = Array.from({ length: 20 }, (_, at) => Buffer.alloc(4_000_000, `upload ${at}`));
+    const added = [];
+    for (const upload of uploads) added.push((await queue.add('echo', upload, { delay: 3_600_000 })).id);
+    if (where === 'snapshot') await compact(queue, config, 16);
+    await queue.stats();
+    await stop(node);
+    const next = await start(lab, where, { args });
+    expect(await next.queue.stats()).toMatchObject({ waiting: sizes.length, delayed: uploads.length });
+    // The agent passes each page of the replay on to the executor.
+    const written = Number(/wchar: (\d+)/.exec(readFileSync(`/proc/${next.node.pid}/io`, 'utf8'))?.[1]);
+    expect(written).toBeLessThan(35_000_000);
+    await expectWhole(next.queue, ids);
+    for (const [at, id] of added.entries())
+      expect(uploads[at]?.equals((await next.queue.get(id))?.args as Buffer)).toBe(true);
+  },
+);
+
 it('Values follow their queue through an export, an import and a move', async () => {
   const [backup = '', imported = '', moved = ''] = ['backup', 'imported', 'moved'].map((name) => join(lab.dir, name));
   const { node, queue } = await start(lab, 'first');
   const ids = await fill(queue);
+  for (let left = 2; left > 0; left--) await queue.add('echo', Buffer.alloc(9_000_000), { delay: 3_600_000 });
   const reach = ['--nodes', node.address, '--secret', lab.secretFile];
   expect(await codeAndText('actors', 'export', backup, 'work', ...reach)).toMatch(/^0 /);
   expect(await codeAndText('actors', 'import', backup, '--logs', imported)).toMatch(/^0 /);
@@ -70,6 +95,8 @@ it.skipIf(lacksRelease(lastRelease))(
     const alone = await start(lab, 'new', own);
     const ids = await fill(alone.queue);
     await compact(alone.queue, config);
+    // These bring an outline, which the last release must skip.
+    for (let left = 2; left > 0; left--) await alone.queue.add('echo', Buffer.alloc(9_000_000), { delay: 3_600_000 });
     await alone.cluster.close();
     await stop(alone.node, 'SIGTERM');
 

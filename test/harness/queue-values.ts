@@ -68,11 +68,13 @@ export async function expectWhole(queue: Queue<unknown>, ids: readonly string[])
   expect(await Promise.all(found)).toEqual(ids.map(() => true));
 }
 
-/** Removes a large job, and waits until a snapshot has taken it out of the log, and moved all other values. */
-export async function compact(queue: Queue<unknown>, config: LogStoreConfig): Promise<void> {
-  const { id } = await queue.add('echo', Buffer.alloc(6_000_000, 'removed'));
-  await queue.cancel(id);
-  await queue.remove(id);
+/** Removes `count` large jobs, and waits until a snapshot has taken them out of the log, and moved all other values. */
+export async function compact(queue: Queue<unknown>, config: LogStoreConfig, count = 1): Promise<void> {
+  const removed = Array.from({ length: count }, () => Buffer.alloc(6_000_000, 'removed'));
+  for (const { id } of await Promise.all(removed.map((value) => queue.add('echo', value)))) {
+    await queue.cancel(id);
+    await queue.remove(id);
+  }
   const store = await openLogs(config);
   const log = store.open('work/queue');
   const isGone = async (): Promise<boolean> => {

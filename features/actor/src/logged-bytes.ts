@@ -16,7 +16,15 @@ export interface LoggedValues {
   join(parts: readonly (LoggedBytes | string)[]): Uint8Array;
 }
 
-/** The option with the names of the fields in which `restore` gets `LoggedBytes` for binaries above `minLoggedBytes`. */
-export const loggedFields: unique symbol = Symbol.for('muster.actor.logged');
+/** How a kind keeps binaries in its log. Such a kind has no reminders, messages or idempotency keys, since an outline lacks them. */
+export interface Logging<State = never> {
+  /** The fields in which `restore` gets `LoggedBytes` for binaries above `minLoggedBytes`. From an outline, it may get a list of the joined parts. */
+  readonly fields: readonly string[];
+  /** Like `snapshot`, but it changes nothing and is never skipped. Its binaries stay where they are in the log. */
+  outline(state: State, join: LoggedValues['join']): unknown;
+}
+
+/** The option of a kind that has its `Logging`. */
+export const logging: unique symbol = Symbol.for('muster.actor.logged');
 /** A smaller binary takes about as much memory as its place in the log. */
 export const minLoggedBytes = 256;

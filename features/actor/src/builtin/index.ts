@@ -7,6 +7,6 @@
 // If another activation has taken the log, the node ends this one and fails its messages, and their callers retry.
 export { ownActor } from './declaration.ts';
 export { LogCheck } from './log-check.ts';
-export { loggedFields, minLoggedBytes, type LoggedBytes, type LoggedValues } from '../logged-bytes.ts';
+export { logging, minLoggedBytes, type LoggedBytes, type LoggedValues, type Logging } from '../logged-bytes.ts';
 export { callWithRetry, isPassing, isRetryable } from './retry.ts';
 export { untracedActor } from './untraced.ts';

@@ -39,6 +39,8 @@ function valueIn(fact: Fact): Value | undefined {
 
 /** Reads those arguments of a snapshot that belong in memory. */
 export async function loadSmall(snapshot: Snapshot): Promise<Snapshot> {
+  // An outline has those itself.
+  if (snapshot.logged !== undefined) return snapshot;
   const pieces: Piece[] = [];
   let total = 0;
   // A later version may have none, and is refused afterwards.

@@ -1,7 +1,7 @@
 // `queue()`, which declares a queue in a jobs module. It builds the durable actor whose state is the queue's `Table`,
 // and whose handlers pass messages to `QueueActivation`.
 import { badOptions, shown } from '@muster/base';
-import { loggedFields, ownActor } from '@muster/actor/builtin';
+import { logging, ownActor, type Logging } from '@muster/actor/builtin';
 import {
   actorKey,
   giveHandler,
@@ -122,7 +122,10 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
     init: (_: string, ctx: ActorContext) => new State(declared, ctx),
     apply: (state: State, facts: readonly Fact[]) => state.apply(facts),
     snapshot: (state: State) => state.snapshot(),
-    [loggedFields]: ['bytes', 'result'],
+    [logging]: {
+      fields: ['bytes', 'result'],
+      outline: ({ table }, join): Snapshot => ({ ...snapshotOf(table, join), logged: table.logged }),
+    } satisfies Logging<State>,
     async restore(_: string, snapshot: Snapshot, ctx: ActorContext) {
       const state = new State(declared, ctx);
       restoreInto(state.table, await loadSmall(snapshot));

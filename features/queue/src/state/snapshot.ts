@@ -27,7 +27,8 @@ type Row = readonly [
 /** Some jobs. Their arguments share one binary, since a million Buffers would take seconds and much memory. */
 export interface Piece {
   readonly rows: readonly Row[];
-  readonly bytes: Uint8Array | LoggedBytes;
+  /** A list has the arguments of each job that has some here. */
+  readonly bytes: Uint8Array | LoggedBytes | readonly Kept[];
 }
 
 export interface Snapshot {
@@ -39,6 +40,8 @@ export interface Snapshot {
   readonly starts: readonly (readonly number[])[];
   readonly keyStarts: readonly (readonly [string, readonly number[]])[];
   readonly pieces: readonly Piece[];
+  /** Only in an outline, which takes nothing out of the log: `Table.logged`. */
+  readonly logged?: number;
 }
 
 const pieceBytes = 2 ** 20;
@@ -119,13 +122,24 @@ export function restoreInto(table: Table, snapshot: Snapshot): void {
   for (const at of snapshot.starts.flat()) table.starts.add('', at);
   for (const [key, times] of snapshot.keyStarts) for (const at of times) table.keyStarts.add(key, at);
   for (const piece of snapshot.pieces) restorePiece(table, piece);
-  Object.assign(table, { serial: snapshot.serial, fence: snapshot.fence, logged: 0 });
+  const { serial, fence, logged } = snapshot;
+  // An outline may have been written during a snapshot that was never finished.
+  Object.assign(table, { serial, fence, logged: logged ?? 0, hasLeftovers: logged !== undefined });
+}
+
+/** Returns what takes the arguments of one job after the other out of a piece. */
+function cutterOf(bytes: Piece['bytes']): (start: number, end: number) => Kept {
+  if ('read' in bytes) return (start, end) => bytes.slice(start, end);
+  if ('buffer' in bytes) {
+    const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    return (start, end) => source.toString('latin1', start, end);
+  }
+  const parts = bytes.values();
+  return () => parts.next().value as Kept;
 }
 
 function restorePiece(table: Table, { rows, bytes }: Piece): void {
-  const source = 'read' in bytes ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  const cut = (start: number, end: number): Kept =>
-    'read' in source ? source.slice(start, end) : source.toString('latin1', start, end);
+  const cut = cutterOf(bytes);
   let at = 0;
   for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, history, carrier] of rows) {
     const args = typeof size === 'string' ? size : cut(at, (at += size));

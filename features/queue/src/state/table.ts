@@ -113,13 +113,15 @@ export class Table {
       case 'add':
         return this.put(this.made(fact, fact[8]?.failure && this.#job(fact[8].failure.id).args));
       case 'reserve':
-        return void this.reserved.set(reservationOf(fact[1], fact[4]), fact);
+        this.reserved.set(reservationOf(fact[1], fact[4]), fact);
+        return;
       case 'answered':
         return this.#answered(fact);
       case 'lease':
         return this.#lease(fact);
       case 'fence':
-        return void (this.fence = fact[1]);
+        this.fence = fact[1];
+        return;
       case 'start':
         return this.#start(fact);
       case 'end':
@@ -128,28 +130,34 @@ export class Table {
         historyOf(this.#job(fact[1])).error = fact[4];
         return this.#finish(this.#job(fact[1]), fact[3], fact[2]);
       case 'cancel':
-        return void Object.assign(this.#job(fact[1]).history?.run ?? {}, { isCancelled: true });
+        Object.assign(this.#job(fact[1]).history?.run ?? {}, { isCancelled: true });
+        return;
       case 'retry':
         return this.#retry(fact);
       case 'remove':
         return fact[1].forEach((id) => this.#remove(this.#job(id)));
       case 'left':
-        return void this.leases.delete(fact[1]);
+        this.leases.delete(fact[1]);
+        return;
       case 'pause':
         if (!fact[1]) for (const { holds } of [this.starts, this.keyStarts]) holds.clear();
-        return void (this.isPaused = fact[1]);
+        this.isPaused = fact[1];
+        return;
       case 'names':
         if (fact[2] !== undefined) return this.#note(fact[2]);
         return fact[1].forEach((name) => this.names.add(name));
       case 'schedule':
-        if (fact[2] === undefined) return void this.schedules.delete(fact[1]);
-        return void this.schedules.set(fact[1], { form: fact[2], last: fact[3], ran: fact[4] });
+        if (fact[2] === undefined) this.schedules.delete(fact[1]);
+        else this.schedules.set(fact[1], { form: fact[2], last: fact[3], ran: fact[4] });
+        return;
       case 'spec':
         return this.#spec(fact);
       case 'inbox':
-        return void (this.inbox = fact[1]);
+        this.inbox = fact[1];
+        return;
       case 'storing':
-        return void this.loose.add(fact[1]);
+        this.loose.add(fact[1]);
+        return;
       case 'evicted':
         return fact[1].forEach((key) => this.loose.delete(key));
       default:
@@ -346,7 +354,10 @@ export class Table {
 
   #retry([, id, at, isEarly]: Of<'retry'>): void {
     const job = this.#job(id);
-    if (isEarly) return void (job.runAt = at);
+    if (isEarly) {
+      job.runAt = at;
+      return;
+    }
     this.#takeOff(job);
     Object.assign(historyOf(job), {
       failures: 0,

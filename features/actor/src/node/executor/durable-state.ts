@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { orUndefined, shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
-import { loggedFields } from '../../logged-bytes.ts';
+import { logging, type Logging } from '../../logged-bytes.ts';
 import type { InitContext, ActorOptions } from '../define/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../agent/journal/journal-entry.ts';
 import { asFirstState, isFirstState, readStored, withLinks, withVersion } from '../agent/journal/state-version.ts';
@@ -15,6 +15,7 @@ import type { HostedTask } from '@muster/worker/extension';
 import type { HostedActor } from './hosted-actor.ts';
 import { KeyedMessages } from './keyed-messages.ts';
 import { ValuesInLog } from './logged-values.ts';
+import { Outlines } from './outlines.ts';
 import { Replay, type StateFactory } from './replay.ts';
 import { StoredState } from './stored-state.ts';
 import { storingCodec } from './storing-codec.ts';
@@ -123,6 +124,7 @@ export class DurableState {
   #tellsHandled = false;
   /** Only for a built-in kind that keeps binaries in its log. */
   #logged: ValuesInLog | undefined;
+  #outlines: Outlines | undefined;
   readonly #check: ApplyCheck;
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
@@ -165,11 +167,8 @@ export class DurableState {
   /** Restores the state from the log. `agent`: the requests that it knows. */
   async make(key: string, ctx: InitContext, agent: { handles?: boolean; reads?: boolean }): Promise<unknown> {
     this.#tellsHandled = agent.handles === true;
-    const fields = (this.#options as { [loggedFields]?: readonly string[] })[loggedFields];
-    if (fields !== undefined && agent.reads === true) {
-      this.#logged = new ValuesInLog(this.#actor, fields);
-      Object.assign(ctx, { logged: this.#logged });
-    }
+    const own = (this.#options as { [logging]?: Logging<unknown> })[logging];
+    if (own !== undefined && agent.reads === true) Object.assign(ctx, { logged: this.#keepInLog(own) });
     const { host } = this.#actor;
     const { stored } = this;
     const first = new FirstState({ kind: this.#options, key, ctx, clock: host.clock });
@@ -183,6 +182,12 @@ export class DurableState {
       },
     };
     const replay = new Replay(factory, this.#logged);
+    const outline = this.#outlines && (await this.#outlines.read());
+    if (outline !== undefined) {
+      this.#logged?.adopt(outline);
+      await replay.resume(outline.snapshot);
+      await host.ask(this.#actor, 'skip', Buffer.from(String(outline.next)));
+    }
     for (;;) {
       const page = await host.ask(this.#actor, 'replay', empty);
       if (page.length === 0) break;
@@ -195,7 +200,21 @@ export class DurableState {
     this.#state = replay.state;
     if (stored !== undefined) await this.#beginStored(stored, key, ctx, first);
     else if (!this.#isOwn) await this.#beginEvents();
+    this.#outlines?.begin();
     return this.#state;
+  }
+
+  #keepInLog(own: Logging<unknown>): ValuesInLog {
+    const logged = new ValuesInLog(this.#actor, own.fields);
+    this.#logged = logged;
+    this.#outlines = new Outlines({
+      actor: this.#actor,
+      logged,
+      pack: (join) => this.#packWhole(own.outline(this.#state, join)),
+      mayWrite: () => this.#mayWrite,
+      warn: this.#warn,
+    });
+    return logged;
   }
 
   /** Queues, workflows and catalogs are trusted, and skip the checks. */
@@ -476,8 +495,11 @@ export class DurableState {
   /** Each piece waits for the previous one, so that the log does not fall behind. */
   async #write(bytes: Uint8Array): Promise<void> {
     if (this.#mayWrite) this.#writing = 'yes';
-    if (this.#logged !== undefined) await this.#logged.write(bytes, () => this.#mayWrite);
-    else
+    if (this.#logged !== undefined) {
+      const before = this.#logged.bytes;
+      await this.#logged.write(bytes, () => this.#mayWrite);
+      await this.#outlines?.renew(this.#logged.bytes - before);
+    } else
       for (let at = 0; at < bytes.length && this.#mayWrite; at += pieceBytes)
         await this.#ask(packEntry(entryKinds.snapshotPiece, bytes.subarray(at, at + pieceBytes)));
     for (const record of this.keyed.records()) if (this.#mayWrite) await this.#save(record);

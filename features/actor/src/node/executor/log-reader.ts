@@ -50,6 +50,11 @@ export class LogReader {
     return bytes;
   }
 
+  /** Whether the log still has this entry. */
+  async has(position: number): Promise<boolean> {
+    return has(await this.#pageAt(position, 1), position);
+  }
+
   #pageAt(position: number, pieces: number): Promise<Page> {
     const fetch = async (): Promise<Page> => {
       const cached = this.#pages.find((page) => has(page, position));

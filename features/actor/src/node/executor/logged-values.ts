@@ -5,6 +5,7 @@
 //   a snapshot    is packed with placeholders. `write` copies the binaries into it, and moves their places there, since
 //                 all earlier entries are trimmed
 //   a replay      `filter` puts placeholders into a snapshot as it arrives, and `resolve` turns them into places
+//   an outline    keeps the placeholders, and lists their places. After `adopt`, it is resolved like a snapshot
 
 import { ClusterError, systemEntropy } from '@muster/base';
 import { minLoggedBytes, type LoggedBytes, type LoggedValues } from '../../logged-bytes.ts';
@@ -14,6 +15,20 @@ import type { HostedActor } from './hosted-actor.ts';
 import { LogReader, type Source } from './log-reader.ts';
 
 type Part = LoggedBytes | string;
+
+/** A place as it is stored: its offset in its first piece, its length, and the position of each piece. */
+type StoredPlace = readonly [offset: number, length: number, ...positions: number[]];
+
+/** A state without the bytes that the log has elsewhere. See `Outlines`. */
+export interface Outline {
+  readonly snapshot: Uint8Array;
+  readonly mark: Uint8Array;
+  /** The parts that each placeholder stands for. */
+  readonly parts: readonly (readonly (StoredPlace | string)[])[];
+  /** The position of the first entry that the state lacks, and of the oldest one that it needs. */
+  readonly next: number;
+  readonly oldest: number;
+}
 
 /** A placeholder is a binary: a random mark, and its number as a `u32`. */
 const markBytes = 16;
@@ -42,20 +57,32 @@ class Place implements LoggedBytes {
   read(): Promise<Buffer> {
     return this.#values.read(this);
   }
+
+  async stored(): Promise<StoredPlace> {
+    const { source, offset, length } = this;
+    const first = Math.floor(offset / pieceBytes);
+    const count = Math.ceil((offset + length) / pieceBytes) - first;
+    const positions = await Promise.all(Array.from({ length: count }, async (_, at) => source(first + at)));
+    return [offset % pieceBytes, length, ...positions];
+  }
 }
 
 /** The binaries that one activation keeps in its log. */
 export class ValuesInLog implements LoggedValues {
+  /** Counts the bytes that have left memory, or that a snapshot has copied. */
+  bytes = 0;
+  /** Called when `bytes` has grown. */
+  onGrowth: (() => void) | undefined;
   readonly #actor: HostedActor;
   readonly #fields: readonly string[];
   readonly #reader: LogReader;
-  readonly #mark: Buffer = Buffer.from(systemEntropy.bytes(markBytes));
+  #mark: Buffer = Buffer.from(systemEntropy.bytes(markBytes));
   /** What the placeholders of the present snapshot stand for. */
   #replaced: (readonly Part[])[] = [];
   /** The events that are being applied. `searched`: the end of the last binary that was found in them. */
   #list: { readonly packed: Buffer; readonly position: number | 'next'; source?: Source; searched: number } | undefined;
 
-  /** `fields`: see `loggedFields`. */
+  /** `fields`: see `Logging`. */
   constructor(actor: HostedActor, fields: readonly string[]) {
     this.#actor = actor;
     this.#fields = fields;
@@ -79,8 +106,14 @@ export class ValuesInLog implements LoggedValues {
     const offset = list.packed.indexOf(bytes, list.searched);
     if (offset < 0) return undefined;
     list.searched = offset + bytes.length;
+    this.#count(bytes.length);
     list.source ??= consecutive(list.position === 'next' ? this.#reader.nextPosition() : list.position);
     return new Place(this, list.source, offset, bytes.length);
+  }
+
+  #count(bytes: number): void {
+    this.bytes += bytes;
+    this.onGrowth?.();
   }
 
   /** The place of a whole list of events. */
@@ -100,9 +133,38 @@ export class ValuesInLog implements LoggedValues {
   }
 
   join(parts: readonly Part[]): Uint8Array {
+    return this.#placeholder(this.#replaced.push(parts) - 1);
+  }
+
+  #placeholder(number: number): Uint8Array {
     const placeholder = Buffer.concat([this.#mark], placeholderBytes);
-    placeholder.writeUInt32BE(this.#replaced.push(parts) - 1, markBytes);
+    placeholder.writeUInt32BE(number, markBytes);
     return placeholder;
+  }
+
+  /** The outline of the state as it is now. `pack` packs the state with the `join` that it gets. */
+  async outline(pack: (join: LoggedValues['join']) => Uint8Array): Promise<Outline> {
+    const lists: Promise<(StoredPlace | string)[]>[] = [];
+    const storedOf = async (part: Part): Promise<StoredPlace | string> =>
+      part instanceof Place ? part.stored() : (part as string);
+    const snapshot = pack((own) =>
+      own.every((part) => typeof part === 'string')
+        ? Buffer.from(own.join(''), 'latin1')
+        : this.#placeholder(lists.push(Promise.all(own.map(storedOf))) - 1),
+    );
+    const [next, parts] = await Promise.all([this.#reader.nextPosition(), Promise.all(lists)]);
+    const oldest = parts
+      .flat()
+      .reduce((min, part) => (typeof part === 'string' ? min : Math.min(min, part[2] ?? min)), next);
+    return { snapshot, mark: this.#mark, parts, next, oldest };
+  }
+
+  /** Prepares `resolve` for the snapshot of an outline. */
+  adopt({ mark, parts }: Outline): void {
+    const placeOf = ([offset, length, ...positions]: StoredPlace): Place =>
+      new Place(this, listed(positions), offset, length);
+    this.#mark = Buffer.from(mark);
+    this.#replaced = parts.map((own) => own.map((part) => (typeof part === 'string' ? part : placeOf(part))));
   }
 
   /** Collects the pieces of a snapshot in a replay. */
@@ -110,11 +172,11 @@ export class ValuesInLog implements LoggedValues {
     const positions: number[] = [];
     const source = listed(positions);
     this.#replaced = [];
-    const filter = new BinaryFilter((offset, length) =>
-      length > minLoggedBytes
-        ? Buffer.concat([placeholderHead, this.join([new Place(this, source, offset, length)])])
-        : undefined,
-    );
+    const filter = new BinaryFilter((offset, length) => {
+      if (length <= minLoggedBytes) return undefined;
+      this.#count(length);
+      return Buffer.concat([placeholderHead, this.join([new Place(this, source, offset, length)])]);
+    });
     return {
       add(piece, position) {
         positions.push(position);
@@ -127,7 +189,7 @@ export class ValuesInLog implements LoggedValues {
   /** Replaces the placeholders in an unpacked snapshot: with places in the kind's fields, and elsewhere with the bytes. */
   async resolve(snapshot: unknown): Promise<void> {
     const replaced = this.#replaced.splice(0);
-    const found: [holder: Record<string, unknown>, field: string, place: Place][] = [];
+    const found: [holder: Record<string, unknown>, field: string, parts: readonly Part[]][] = [];
     const search = (holder: Record<string, unknown>, field: string | number): void => {
       const value = holder[field];
       if (typeof value !== 'object' || value === null) return;
@@ -135,11 +197,14 @@ export class ValuesInLog implements LoggedValues {
       if (Array.isArray(value)) for (let at = 0; at < value.length; at += 1) search(inner, at);
       else if (!Buffer.isBuffer(value)) for (const name in value) search(inner, name);
       else if (value.length === placeholderBytes && value.indexOf(this.#mark) === 0)
-        found.push([holder, `${field}`, replaced[value.readUInt32BE(markBytes)]?.[0] as Place]);
+        found.push([holder, `${field}`, replaced[value.readUInt32BE(markBytes)] ?? []]);
     };
     search({ snapshot }, 'snapshot');
-    for (const [holder, field, place] of found)
-      holder[field] = this.#fields.includes(field) ? place : await place.read();
+    for (const [holder, field, parts] of found) {
+      const place = parts[0] as Place;
+      if (parts.length > 1) holder[field] = parts;
+      else holder[field] = this.#fields.includes(field) ? place : await place.read();
+    }
   }
 
   /** Writes the pieces of a packed snapshot for as long as `goesOn`. */
@@ -177,6 +242,7 @@ export class ValuesInLog implements LoggedValues {
         if (part instanceof Place) moves.push([part, offset]);
         yield typeof part === 'string' ? Buffer.from(part, 'latin1') : await part.read();
         offset += part.length;
+        if (part instanceof Place) this.#count(part.length);
       }
       from = at + placeholderBytes;
     }

@@ -53,6 +53,13 @@ export class Replay {
     this.#factory = factory;
   }
 
+  /** Begins with the snapshot of an outline. `take` then gets the entries that it lacks. @throws errors of `restore` */
+  async resume(snapshot: Uint8Array): Promise<void> {
+    this.#isBegun = true;
+    this.isNew = false;
+    await this.#setState(this.#factory.restore(snapshot));
+  }
+
   /** @throws errors of `init`, `restore` and `apply`; ClusterError `version_mismatch` */
   async take(first: number, values: readonly Uint8Array[]): Promise<void> {
     if (!this.#isBegun && first === 1 && values[0]?.[0] !== entryKinds.trimmed && values[0]?.[0] !== entryKinds.deleted)

@@ -13,7 +13,7 @@ export const entryKinds = {
   snapshotPiece: 4,
   /** All pieces exist, so entries before the start of the snapshot can be removed. */
   snapshotEnd: 5,
-  /** An activation of the actor starts: JSON with the node's ID and the version of this format. */
+  /** An activation of the actor starts, or an outline ends: JSON with the node's ID and the version of this format. */
   life: 6,
   /** The log came from another node, which had trimmed the earlier entries. */
   trimmed: 7,

@@ -7,6 +7,7 @@ import { PendingWork, entryOf, packChange, readChange, standInFor } from '../rem
 import type { OutboxChange } from '../reminders/outbox.ts';
 import type { EntryKind } from './journal-entry.ts';
 import {
+  cut,
   entriesOf,
   entryKinds,
   lifeEntry,
@@ -262,6 +263,26 @@ export class Journal {
       this.replayedBytes += value.length;
     }
     return values.length === 0 ? empty : packPage(first, values);
+  }
+
+  /** Lets the replay begin at this position, since the executor has an outline of all before. */
+  skipTo(position: number): Uint8Array {
+    this.isBlank = false;
+    this.#entries = this.#options.log.read({ after: position - 1 })[Symbol.asyncIterator]();
+    return empty;
+  }
+
+  /**
+   * Writes bytes that every replay skips: as the pieces of a list of events that never ends. Resolves with their
+   * position when they are durable. @throws ClusterError `unavailable`
+   */
+  async writeSkipped(bytes: Uint8Array): Promise<number> {
+    if (this.isErased) throw notSaved();
+    const position = this.nextPosition;
+    const pieces = cut(bytes, entryKinds.eventsPiece, entryKinds.eventsPiece);
+    for (let at = 0; at < pieces.length; at += piecesPerAppend) this.#append(pieces.slice(at, at + piecesPerAppend));
+    await this.#write(lifeEntry(this.#options.node));
+    return position;
   }
 
   /** The position that the next entry gets. */

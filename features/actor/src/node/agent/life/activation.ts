@@ -72,6 +72,8 @@ const logOperations: ReadonlySet<string> = new Set([
   'remind',
   'position',
   'entries',
+  'outline',
+  'skip',
 ]);
 
 const codec = new ValueCodec();

@@ -11,6 +11,7 @@ import type { MessageLife } from '../journal/output-gate.ts';
 import { OutputGate } from '../journal/output-gate.ts';
 import type { Journal, JournalLoss } from '../journal/journal.ts';
 import { packPage, readRange } from '../journal/journal-entry.ts';
+import { readPointer, writePointer } from '../journal/outline-pointer.ts';
 import type { ReminderRun } from '../reminders/schedule.ts';
 import { SnapshotWriter } from '../snapshots/snapshot-writer.ts';
 import type { OpenLog, DurableLifecycle } from '../journal/durable-lifecycle.ts';
@@ -125,12 +126,23 @@ export class Persistence {
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'position') return packPage(journal.nextPosition, []);
     if (operation === 'entries') return journal.entries(...readRange(payload));
+    if (operation === 'outline') return this.#outline(journal, payload);
+    if (operation === 'skip') return journal.skipTo(Number(Buffer.from(payload).toString()));
     if (operation === 'append') return journal.append(payload);
     const refusal = operation === 'remind' ? this.#openLog?.schedule?.remind(payload) : undefined;
     if (refusal !== undefined) throw refusal;
     if (operation !== 'remind') journal.record(payload, () => undefined);
     if (journal.pendingWork.usedUntil === undefined) this.#openLog?.schedule?.use();
     return payload;
+  }
+
+  /** Writes an outline. Without one, it returns the pointer to the newest. */
+  async #outline(journal: Journal, outline: Uint8Array): Promise<Uint8Array> {
+    const { logs, name } = this.#options;
+    if (outline.length === 0) return readPointer(await logs.store(), name);
+    const position = await journal.writeSkipped(outline);
+    await writePointer(await logs.store(), name, position, outline);
+    return new Uint8Array(0);
   }
 
   /** Called when the activation has its state. */
