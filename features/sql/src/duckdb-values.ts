@@ -3,23 +3,17 @@ import type * as Api from '@duckdb/node-api';
 import { badOptions } from '@muster/base';
 import { checkNames, isoTime } from './columns.ts';
 import type { Column, Row } from './driver.ts';
+import { decimalText } from './value-texts.ts';
 
 type Reader = readonly [kind: Column['kind'], read: (value: never) => unknown];
 
 const same = (value: unknown): unknown => value;
 
-/** The driver's own `toString` divides bigints, which is slow. */
-function decimalText({ value, scale }: Api.DuckDBDecimalValue): string {
-  if (scale === 0) return String(value);
-  const digits = String(value < 0n ? -value : value).padStart(scale + 1, '0');
-  return `${value < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
-}
-
 export function readerOf(api: typeof Api, name: string, type: Api.DuckDBType): Reader {
   const id = api.DuckDBTypeId[type.typeId];
   if (/^(U?(TINYINT|SMALLINT|INTEGER|BIGINT|HUGEINT)|FLOAT|DOUBLE|BOOLEAN|SQLNULL)$/.test(id)) return ['plain', same];
   if (id === 'VARCHAR') return ['text', same];
-  if (id === 'DECIMAL') return ['decimal', decimalText];
+  if (id === 'DECIMAL') return ['decimal', ({ value, scale }: Api.DuckDBDecimalValue) => decimalText(value, scale)];
   if (id === 'UUID' || id === 'TIME') return ['plain', String];
   if (id === 'ENUM') return ['label', String];
   if (id === 'INTERVAL') return ['opaque', String];

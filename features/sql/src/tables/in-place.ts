@@ -93,7 +93,7 @@ async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefine
   const isReading =
     !tree.modifiers.some(({ type }) => type === 'ORDER_MODIFIER') && !(isSelect(tree) && tree.group_sets.length > 0);
   const isExposed = isReading && opened.some(({ files }) => files.isExposed());
-  const batches = batchesOf(session.api, result, { columns: statement.columns, explanation }, ctx, sent);
+  const batches = batchesOf(session.api, result, { columns: statement.columns, explanation }, context, sent);
   // Rows wait here until the files are known to be those that were listed. With many files, that takes longer than a batch.
   const held: Rows[] = [];
   let checkAt = 0;

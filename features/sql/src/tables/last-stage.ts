@@ -133,7 +133,7 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
     if (parsed.tables.length > 1 && bytesOf(stage.queries.flatMap((each) => each.shards)) >= largeBytes)
       descriptions.delete(key);
     const explanation = explain(stage, notExchanged);
-    return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, ctx);
+    return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, context);
   }
 }
 

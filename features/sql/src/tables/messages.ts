@@ -10,6 +10,7 @@
 //           <─ rows… | failed
 import { ClusterError, type ErrorCode, messageOf } from '@muster/base';
 import type { FileKind, ReaderOptions } from './file-options.ts';
+import type { Batch } from './packed-columns.ts';
 
 export type ShardId = number | string;
 
@@ -47,6 +48,8 @@ export interface LastRequest {
   readonly maxBytes?: number | undefined;
   readonly explain?: boolean;
   readonly reportsProgress?: boolean;
+  /** The caller reads packed columns. Version 0.6 does not. */
+  readonly takesColumns?: boolean;
   /** Undefined: the statement comes from a job. */
   readonly placement?: Placement | undefined;
   readonly priority?: number | undefined;
@@ -387,16 +390,15 @@ export interface Explanation {
   readonly last: { readonly node: string; readonly sql: string; readonly threads?: number };
 }
 
-export interface Rows {
+export type Rows = Batch & {
   readonly is: 'rows';
-  readonly rows: readonly (readonly unknown[])[];
   /** Only in the first batch. */
   readonly head?: { readonly columns: readonly Typed[]; readonly explanation: Explanation | undefined } | undefined;
   /** How many batches there were so far, and a hash of them all. */
   readonly count: number;
   readonly digest: string;
   readonly isLast: boolean;
-}
+};
 
 export type Reply = ShardReply | Made | Rows;
 

@@ -13,6 +13,7 @@ import {
 } from '@muster/base';
 import { RowReader, type RowSource, type Trace } from '@muster/rexi';
 import { checked, type Sql } from '../statement.ts';
+import { objectsOf } from './packed-columns.ts';
 import { holderOf, placementOf, type Member } from './placement.ts';
 import { errorOf, type Explanation, type Failed, type LastRequest, type Rows, type Shard } from './messages.ts';
 
@@ -134,7 +135,9 @@ class Statement<Row> implements RowSource<Row> {
       const reply = await this.#next();
       if (reply === undefined) return undefined;
       if (reply.head !== undefined) this.#learn(reply.head);
-      return reply.rows.length > 0 ? reply.rows.map((values) => this.#rowOf(values)) : await this.pull();
+      const names = this.columns.map(({ name }) => name);
+      const rows = objectsOf(reply, names) as Row[];
+      return rows.length > 0 ? rows : await this.pull();
     } catch (error) {
       if (this.#ended.signal.aborted as boolean) return undefined;
       this.end();
@@ -198,6 +201,7 @@ class Statement<Row> implements RowSource<Row> {
         values,
         placement,
         priority: passed.priority,
+        takesColumns: true,
         ...wishes,
       };
       this.#holder = placement && this.#takeOver === undefined ? holderOf(nodes, placement.shards) : undefined;
@@ -237,17 +241,6 @@ class Statement<Row> implements RowSource<Row> {
     });
     this.plan = planOf(explanation);
     if (this.plan && typeof this.#options.explain === 'function') this.#options.explain(this.plan);
-  }
-
-  #rowOf(values: readonly unknown[]): Row {
-    const row: Record<string, unknown> = {};
-    for (let at = 0; at < values.length; at++) {
-      const { name } = this.columns[at] as { name: string };
-      if (name === '__proto__')
-        Object.defineProperty(row, name, { value: values[at], enumerable: true, writable: true, configurable: true });
-      else row[name] = values[at];
-    }
-    return row as Row;
   }
 }
 

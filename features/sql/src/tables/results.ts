@@ -1,15 +1,17 @@
-// Turns the result of the last stage into batches of plain values.
+// Turns the result of the last stage into the batches that the service gets.
 import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import type * as Api from '@duckdb/node-api';
 import { badOptions, ClusterError } from '@muster/base';
-import type { JobContext } from '@muster/worker/jobs';
 import { readerOf } from '../duckdb-values.ts';
+import type { StatementContext } from './binding.ts';
+import { packColumn, sliceOf } from './column-packing.ts';
 import type { Rows } from './messages.ts';
+import type { Batch, PackedColumn } from './packed-columns.ts';
 
 type Read = (value: unknown) => unknown;
 
-const maxBatchBytes = 2 ** 19;
+export const maxBatchBytes = 2 ** 19;
 
 /**
  * Returns the converter for a column. Values arrive as in `db.select`. Types that `db.select` refuses become an object,
@@ -71,26 +73,49 @@ function orText(read: (value: never) => unknown, value: never): unknown {
   }
 }
 
-async function* piecesOf(
-  api: typeof Api,
-  result: Api.DuckDBResult,
-): AsyncGenerator<readonly [rows: unknown[][], bytes: Buffer]> {
-  const reads = result.columnTypes().map((type, at) => readOf(api, type, result.columnName(at)));
+/** A batch, and the bytes that decide its size and its digest. */
+interface Piece {
+  readonly batch: Batch;
+  readonly bytes: readonly Uint8Array[];
+}
+
+async function* piecesOf(api: typeof Api, result: Api.DuckDBResult, isPacked: boolean): AsyncGenerator<Piece> {
+  const types = result.columnTypes();
+  const reads = types.map((type, at) => readOf(api, type, result.columnName(at)));
   for await (const chunk of result) {
-    const rows = Array.from({ length: chunk.rowCount }, (): unknown[] => []);
-    for (const [at, read] of reads.entries()) {
-      const vector = chunk.getColumnVector(at);
-      for (let index = 0; index < rows.length; index++) rows[index]?.push(read(vector.getItem(index)));
+    const valuesAt = (at: number): unknown[] => chunk.getColumnValues(at).map(reads[at] as Read);
+    if (isPacked) {
+      const columns = types.map(
+        (type, at): PackedColumn => packColumn(api, chunk, at, type) ?? { is: 'values', values: valuesAt(at) },
+      );
+      yield* bounded(0, chunk.rowCount, (start, end) => packedPiece(columns, start, end));
+    } else {
+      const columns = types.map((_, at) => valuesAt(at));
+      const rows = Array.from({ length: chunk.rowCount }, (): unknown[] => []);
+      for (const values of columns) for (const [at, row] of rows.entries()) row.push(values[at]);
+      yield* bounded(0, rows.length, (start, end) => plainPiece(rows.slice(start, end)));
     }
-    yield* bounded(rows);
   }
 }
 
-function* bounded(rows: unknown[][]): Generator<readonly [unknown[][], Buffer]> {
-  const bytes = serialize(rows);
-  if (bytes.length <= maxBatchBytes || rows.length === 1) return yield [rows, bytes];
-  const length = Math.ceil(rows.length / Math.ceil(bytes.length / maxBatchBytes));
-  for (let at = 0; at < rows.length; at += length) yield* bounded(rows.slice(at, at + length));
+const plainPiece = (rows: unknown[][]): Piece => ({ batch: { rows }, bytes: [serialize(rows)] });
+
+function packedPiece(all: readonly PackedColumn[], start: number, end: number): Piece {
+  const columns = all.map((column) => sliceOf(column, start, end));
+  const bytes = columns.flatMap((column) => {
+    if (column.is === 'values') return serialize(column.values);
+    return column.is === 'texts' ? [column.nulls, column.lengths, column.bytes] : [column.nulls, column.bytes];
+  });
+  return { batch: { length: end - start, columns }, bytes };
+}
+
+/** Divides the rows from `start` up to `end`, until each piece is small enough or has one row. */
+function* bounded(start: number, end: number, pieceOf: (start: number, end: number) => Piece): Generator<Piece> {
+  const piece = pieceOf(start, end);
+  const size = piece.bytes.reduce((sum, { length }) => sum + length, 0);
+  if (size <= maxBatchBytes || end - start === 1) return yield piece;
+  const length = Math.ceil((end - start) / Math.ceil(size / maxBatchBytes));
+  for (let at = start; at < end; at += length) yield* bounded(at, Math.min(at + length, end), pieceOf);
 }
 
 /** If this run continues another one, it leaves out the batches that the service has, provided that they are the same. */
@@ -98,21 +123,24 @@ export async function* batchesOf(
   api: typeof Api,
   result: Api.DuckDBResult,
   head: Rows['head'],
-  ctx: JobContext,
+  { request, ctx }: Pick<StatementContext, 'request' | 'ctx'>,
   before = ctx.startAfter as Rows | undefined,
 ): AsyncGenerator<Rows, void> {
-  const pieces = piecesOf(api, result);
-  let [count, digest, next] = [0, '', await pieces.next()];
+  // The digests of the two forms differ, so a result that a node of 0.6 has begun keeps its form.
+  const pieces = piecesOf(api, result, before ? 'columns' in before : request.takesColumns === true);
+  let count = 0;
+  let digest = '';
+  let next = await pieces.next();
   do {
-    const [rows, bytes] = next.done ? [[], Buffer.alloc(0)] : next.value;
+    const { batch, bytes } = next.done ? plainPiece([]) : next.value;
     next = await pieces.next();
     // An interrupted result just ends.
     ctx.signal.throwIfAborted();
     count += 1;
-    digest = createHash('sha1').update(digest).update(bytes).digest('base64');
+    digest = bytes.reduce((hash, each) => hash.update(each), createHash('sha1').update(digest)).digest('base64');
     const isLast = next.done === true;
     if (before === undefined || count > before.count)
-      yield { is: 'rows', rows, head: count === 1 ? head : undefined, count, digest, isLast };
+      yield { is: 'rows', ...batch, head: count === 1 ? head : undefined, count, digest, isLast };
     else if (count === before.count ? digest !== before.digest : isLast)
       throw new ClusterError(
         'unavailable',
