@@ -10,7 +10,7 @@ import { merged, spelledType } from './file-cells.ts';
 import { headerIn } from './file-dialects.ts';
 import { finishedLength, hasLines, isBeingWritten, isUnfinished, type LocalFile, textAt } from './file-ends.ts';
 import type { Shape } from './file-options.ts';
-import { scan, type Scanned, type Scanner, shapesOf } from './file-scan.ts';
+import { sampleRows, scan, type Scanned, type Scanner, scanTogether, shapesOf } from './file-scan.ts';
 import { isFaultOfStatement, Stale } from './messages.ts';
 
 export interface Analyser extends Scanner {
@@ -52,6 +52,9 @@ const pieceBytes = 2 ** 23;
 const sniffedBytes = 2 ** 16;
 
 const smallBytes = 2 ** 20;
+
+/** How many short files one statement scans. */
+const filesAtOnce = 256;
 
 /** With these options, the types that the sniffer finds in each file count. */
 const sniffedOptions = ['dateformat', 'timestampformat', 'auto_type_candidates'];
@@ -122,9 +125,53 @@ export async function analyse(analyser: Analyser, file: LocalFile, known?: Analy
   throw failure;
 }
 
-function headerOf({ kind, given }: Analyser, { path, size }: LocalFile): string | undefined {
+/**
+ * Analyses the short CSV files that have the same header together, since DuckDB needs far longer for a statement than for
+ * their rows. It leaves out all that it cannot do so, such as the neighbours of a faulty file: `analyse` does those.
+ */
+export async function analyseAlike(
+  analyser: Analyser,
+  files: readonly LocalFile[],
+  known: ReadonlyMap<string, Analysis>,
+): Promise<Map<string, Analysis>> {
+  const groups = new Map<string, LocalFile[]>();
+  for (const file of files) {
+    const header = known.get(file.path)?.stamp === stampOf(file) ? undefined : headerOfShort(analyser, file);
+    if (header !== undefined && !groups.get(header)?.push(file)) groups.set(header, [file]);
+  }
+  const found = new Map<string, Analysis>();
+  for (const [header, [first, ...others]] of groups) {
+    if (first === undefined || others.length === 0) continue;
+    const analysis = await analyse(analyser, first).catch(() => undefined);
+    if (analysis) found.set(first.path, analysis);
+    const shape = analyser.shapes.get(header);
+    while (shape && others.length > 0) {
+      const some = others.splice(0, filesAtOnce);
+      const paths = some.map(({ path }) => path);
+      for (const [at, scanned] of (await scanTogether(analyser, paths, shape).catch(() => [])).entries()) {
+        const file = some[at] as LocalFile;
+        const stamp = stampOf(file);
+        const body = { ...scanned, shape, length: file.size };
+        const now = statSync(file.path, { throwIfNoEntry: false });
+        if (now && stampOf(now) === stamp)
+          found.set(file.path, { stamp, size: file.size, body, whole: body, mark: undefined });
+      }
+    }
+  }
+  return found;
+}
+
+/** Undefined: it has more rows than a sample, or its last row may be unfinished. */
+function headerOfShort(analyser: Analyser, file: LocalFile): string | undefined {
+  if (analyser.kind !== 'csv' || file.size >= sniffedBytes || !hasLines(file)) return undefined;
+  const text = textAt(file.path, 0, file.size);
+  const isFinished = finishedLength(text, { quote: '"' }) === file.size;
+  return isFinished && text.split(/\r\n?|\n/).length <= sampleRows ? headerOf(analyser, file, text) : undefined;
+}
+
+function headerOf({ kind, given }: Analyser, { path, size }: LocalFile, text?: string): string | undefined {
   const mayShare = kind === 'csv' && size <= smallBytes && !sniffedOptions.some((option) => option in given);
-  return mayShare ? headerIn(textAt(path, 0, size)) : undefined;
+  return mayShare ? headerIn(text ?? textAt(path, 0, size)) : undefined;
 }
 
 function shapesFor(analyser: Analyser, file: LocalFile, isAtRest: boolean): Promise<Shape[]> {

@@ -7,8 +7,8 @@ import { folded } from './tree.ts';
 const compiled = new Map<string, RegExp>();
 
 function matches(pattern: string, value: string): boolean {
-  const regex = compiled.get(pattern) ?? new RegExp(`^(?:${pattern})$`, 'u');
-  compiled.set(pattern, regex);
+  let regex = compiled.get(pattern);
+  if (regex === undefined) compiled.set(pattern, (regex = new RegExp(`^(?:${pattern})$`, 'u')));
   return regex.test(value);
 }
 
@@ -27,12 +27,14 @@ const narrowest = (all: readonly Spelling[]): string[] =>
 const commonTo = (all: readonly (readonly string[])[]): string[] =>
   narrowest(spellings.filter((spelling) => all.every((fits) => fitsAll(spelling, fits))));
 
-const anyQuantity = [
-  quantityPattern,
-  ...spellings.flatMap((each) => (each.family === 'boolean' ? [] : each.pattern)),
-].join('|');
+/** Each pattern covers those that its spelling includes. As one pattern, they are too long for V8 to optimize. */
+const quantityPatterns = spellings
+  .filter((each) => each.family !== 'boolean' && !spellings.some(({ includes }) => includes.includes(each)))
+  .map(({ pattern }) => pattern)
+  .concat(quantityPattern);
 
-const isQuantity = (value: string): boolean => /[\d０-９]/.test(value) && matches(anyQuantity, value);
+const isQuantity = (value: string): boolean =>
+  /[\d０-９]/.test(value) && quantityPatterns.some((pattern) => matches(pattern, value));
 
 /** Whether it is spelled like a cell of this column of numbers or times. */
 export function isLikeCell(value: string, { fits = [] }: Cells): boolean {
@@ -110,19 +112,20 @@ export function withValues(before: Cells, all: readonly string[], allowed: reado
     const example = cells.example ?? (fits.length > 1 ? distinct.find((value) => !isClear(value)) : undefined);
     return { ...cells, fits, quantities: cells.quantities + values.length, example };
   }
-  const filled = values.filter((value) => !matches(missingPattern, value));
-  const others = filled.filter((value) => !isQuantity(value));
+  const present = new Set(distinct.filter((value) => !matches(missingPattern, value)));
+  const words = new Set([...present].filter((value) => !isQuantity(value)));
+  const filled = values.filter((value) => present.has(value));
+  const others = filled.filter((value) => words.has(value));
   // A few words that stand for missing numbers may fill most rows.
-  const words = new Set(others).size;
-  const areFew = 2 * words < new Set(filled).size;
-  const missing = distinct.find((value) => matches(missingPattern, value));
+  const areFew = 2 * words.size < present.size;
+  const missing = distinct.find((value) => !present.has(value));
   const isSpelled = (value: string): boolean => allowed.some(({ pattern }) => matches(pattern, value));
   return {
     ...cells,
     fits,
     quantities: cells.quantities + filled.length - others.length,
-    texts: cells.texts + (areFew ? words : others.length),
-    hasCode: cells.hasCode || others.some((value) => matches(codePattern, value)),
+    texts: cells.texts + (areFew ? words.size : others.length),
+    hasCode: cells.hasCode || [...words].some((value) => matches(codePattern, value)),
     example: (others[0] ?? missing ?? distinct.find((value) => !isSpelled(value)) ?? distinct[0])?.slice(0, 40),
   };
 }

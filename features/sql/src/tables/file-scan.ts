@@ -45,7 +45,7 @@ export interface Scanned {
 const ofTable = /^(hive_.*|file.*|union_by_name|auto_detect|types)$/;
 
 /** This many rows are examined in JavaScript. DuckDB then searches all rows for values that are unlike them. */
-const sampleRows = 512;
+export const sampleRows = 512;
 
 /** The shapes that a file may have, to be tried in order. */
 export async function shapesOf({ session, kind, given }: Scanner, path: string): Promise<Shape[]> {
@@ -116,12 +116,38 @@ async function sniff(session: Session, path: string, options: ReaderOptions): Pr
 
 /** `isFirst`: it is the beginning of its file, so it has the header. */
 export function scan(scanner: Scanner, path: string, shape: Shape, isFirst: boolean): Promise<Scanned> {
-  const options = { ...without(scanner.given, ofTable), hive_partitioning: false };
-  if (scanner.kind === 'json') return scanJson(scanner, path, { ...shape.dialect, ...options });
-  const start = shape.columns.map((column, at) => newCells(column.name, statedType(column, at, scanner.given)));
+  if (scanner.kind === 'json') return scanJson(scanner, path, { ...shape.dialect, ...passedOn(scanner.given) });
+  const { start, options } = csvScanOf(scanner, shape);
+  const all = { ...options, ...(!isFirst && { header: false, skip: 0 }) };
+  return scanRows(scanner, readerOf('csv', [path], all), start, isUntyped);
+}
+
+/** Gives what `scan` gives for each of these CSV files, with one statement. Each must have fewer than `sampleRows` rows. */
+export async function scanTogether(scanner: Scanner, paths: readonly string[], shape: Shape): Promise<Scanned[]> {
+  const { start, options } = csvScanOf(scanner, shape);
+  const { from, sample } = sampling(readerOf('csv', paths, options), start, isUntyped);
+  // One text of JSON for each column of a file arrives far sooner than its cells would.
+  const lists = sample.map((cell) => `to_json(list(${cell} ORDER BY n))::VARCHAR`);
+  const result = await scanner.session.run(
+    `SELECT file::INTEGER, ${lists.join(', ')} FROM (SELECT *, file_index AS file, row_number() OVER () AS n FROM ${from}) GROUP BY file`,
+  );
+  const byFile = new Map((await result.getRows()).map(([file, ...columns]) => [file, columns as string[]]));
+  const allowed = spellingsFor('csv', scanner.given);
+  return paths.map((_, file) => {
+    const columns = byFile.get(file)?.map((json) => JSON.parse(json) as unknown[]) ?? [];
+    return scannedFrom(columns, start, 'csv', allowed);
+  });
+}
+
+const passedOn = (given: ReaderOptions): ReaderOptions => ({ ...without(given, ofTable), hive_partitioning: false });
+
+const isUntyped = ({ type }: Cells): boolean => type === undefined;
+
+/** The cells of each column before any was seen, and the options that read the untyped ones as text. */
+function csvScanOf({ given }: Scanner, shape: Shape): { start: Cells[]; options: ReaderOptions } {
+  const start = shape.columns.map((column, at) => newCells(column.name, statedType(column, at, given)));
   const columns = start.map(({ name, type = 'VARCHAR' }) => ({ name, type }));
-  const all = { ...optionsOf({ ...shape, columns }, options), ...(!isFirst && { header: false, skip: 0 }) };
-  return scanRows(scanner, readerOf('csv', [path], all), start, ({ type }) => type === undefined);
+  return { start, options: optionsOf({ ...shape, columns }, passedOn(given)) };
 }
 
 const newCells = (name: string, type?: string): Cells => ({ name, type, quantities: 0, texts: 0 });
@@ -182,23 +208,41 @@ async function scanJson(scanner: Scanner, path: string, options: ReaderOptions):
   );
 }
 
-/** `isObserved`: the reader gives that column as text. */
+/**
+ * The parts of a query for a sample. `sample`: whether a row has a value, and then its cells.
+ * `isObserved`: the reader gives that column as text.
+ */
+function sampling(reader: string, start: readonly Cells[], isObserved: (cells: Cells) => boolean) {
+  const names = start.map((_, at) => `c${at}`);
+  // It names every column, so that DuckDB checks them all.
+  const isFilled = names.map((name) => `${name} IS NOT NULL`).join(' OR ');
+  const listed = start.map((cells, at) => (isObserved(cells) ? `c${at}` : 'NULL'));
+  return { from: `${reader} AS t(${names.join(', ')})`, isFilled, sample: [isFilled, ...listed] };
+}
+
+/** What the columns of a sample show. */
+function scannedFrom(
+  [filled = [], ...sample]: readonly (readonly unknown[])[],
+  start: readonly Cells[],
+  kind: FileKind,
+  allowed: readonly Spelling[],
+): Scanned {
+  const cells = start.map((each, at) => observed(each, sample[at] ?? [], kind, allowed));
+  return { rows: filled.length, lastFilled: filled.lastIndexOf(true) + 1, cells };
+}
+
 async function scanRows(
   { session, kind, given }: Scanner,
   reader: string,
   start: readonly Cells[],
   isObserved: (cells: Cells) => boolean,
 ): Promise<Scanned> {
-  const names = start.map((_, at) => `c${at}`);
-  const from = `${reader} AS t(${names.join(', ')})`;
+  const { from, isFilled, sample } = sampling(reader, start, isObserved);
   const allowed = spellingsFor(kind, given);
-  const listed = start.map((cells, at) => (isObserved(cells) ? `c${at}` : 'NULL'));
-  // It names every column, so that DuckDB checks them all.
-  const isFilled = names.map((name) => `${name} IS NOT NULL`).join(' OR ');
-  const first = await session.run(`SELECT ${isFilled}, ${listed.join(', ')} FROM ${from} LIMIT ${sampleRows}`);
-  const [filled = [], ...sample] = await first.getColumns();
-  const cells = start.map((each, at) => observed(each, sample[at] ?? [], kind, allowed));
-  if (filled.length < sampleRows) return { rows: filled.length, lastFilled: filled.lastIndexOf(true) + 1, cells };
+  const first = await session.run(`SELECT ${sample.join(', ')} FROM ${from} LIMIT ${sampleRows}`);
+  const sampled = scannedFrom(await first.getColumns(), start, kind, allowed);
+  if (sampled.rows < sampleRows) return sampled;
+  const cells = [...sampled.cells];
   const misfitIn = (at: number): string | undefined =>
     patternsOf(cells[at] as Cells)
       ?.map((pattern) => `NOT regexp_full_match(c${at}, ${literal(pattern)})`)

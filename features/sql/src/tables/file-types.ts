@@ -11,7 +11,7 @@ import { recall, remember } from './file-cache.ts';
 import { escaped, type FileKind, kindOf, readerOf, type ReaderOptions } from './file-options.ts';
 import { kindIn } from './file-paths.ts';
 import { namesColumns, shapesOf, thoroughly } from './file-scan.ts';
-import { type Analysis, type Analyser, analyse } from './file-analysis.ts';
+import { type Analysis, type Analyser, analyse, analyseAlike } from './file-analysis.ts';
 import { type Cells, type FileList, isFaultOfStatement, type Layout, type ListedFile, type Typed } from './messages.ts';
 import { noRows } from './schema.ts';
 import { folded } from './tree.ts';
@@ -52,8 +52,9 @@ export async function textList(analyser: Analyser, all: readonly LocalFile[], ca
   const before = await recall(cachePath);
   const known = new Map<string, Analysis>();
   const studyAll = async (files: readonly LocalFile[]): Promise<void> => {
+    const alike = await analyseAlike(analyser, files, before);
     for (const file of files) {
-      const analysis = await analyse(analyser, file, before.get(file.path));
+      const analysis = alike.get(file.path) ?? (await analyse(analyser, file, before.get(file.path)));
       if (analysis) known.set(file.path, analysis);
     }
   };
