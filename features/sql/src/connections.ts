@@ -1,11 +1,14 @@
 // The connection pool of `muster/sql`: gives each job a transaction on its shard's database.
 import { AsyncResource } from 'node:async_hooks';
-import { badOptions, ClusterError, pause, retry, systemClock, whenAborted } from '@muster/base';
+import { badOptions, ClusterError, retry, systemClock, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Access, Connection, Driver, Replica } from './driver.ts';
 
 /** How long a job waits for a lock or a free connection, in ms. */
 export const busyTimeout = 30_000;
+
+/** So many jobs of a process open a connection to one database without waiting for each other. */
+const opensAtOnce = 4;
 
 /** Disposing of it rolls back what was not committed, and keeps the connection for the next job. */
 export interface Transaction extends AsyncDisposable {
@@ -36,6 +39,8 @@ export class Connections {
   readonly #idle = new Map<Connection, { readonly key: string; readonly timer: NodeJS.Timeout }>();
   /** How many jobs have or want a connection, by key. */
   readonly #users = new Map<string, number>();
+  /** Wakes each job that waits for a kept connection, in the order of arrival. The values are keys. */
+  readonly #waiting = new Map<() => void, string>();
 
   constructor(driver: Driver) {
     this.driver = driver;
@@ -68,17 +73,25 @@ export class Connections {
     let interrupts: NodeJS.Timeout | undefined;
     const forget = whenAborted(signal, () => (interrupts = setInterval(() => connection.interrupt?.(), 50)));
     let isCommitted = false;
-    const release = async (): Promise<void> => {
-      forget();
-      this.#count(key, -1);
-      clearInterval(interrupts);
+    const end = async (): Promise<void> => {
       try {
         if (!isCommitted && connection.isUsable()) await connection.end('ROLLBACK');
-        if (connection.isUsable()) return scope.runInAsyncScope(() => this.#keep(key, connection));
       } catch {
         // Closing rolls back too, and the job's own error says more.
+        connection.close();
+        return;
+      } finally {
+        this.#count(key, -1);
       }
-      connection.close();
+      if (connection.isUsable()) scope.runInAsyncScope(() => this.#keep(key, connection));
+      else connection.close();
+    };
+    const release = async (): Promise<void> => {
+      forget();
+      clearInterval(interrupts);
+      // A server ends a reader's transaction also if this process ends first, so the job's reply need not wait for that.
+      if (access === 'read' && driver.dialect === 'postgres') void scope.runInAsyncScope(end);
+      else await end();
     };
     const commit = async (): Promise<void> => {
       signal.throwIfAborted();
@@ -101,10 +114,27 @@ export class Connections {
     return users;
   }
 
-  /** A burst would fill the server if each job opened a connection. So each waits 100 ms for every job ahead of it, and at most 2 s. */
+  /** A burst would fill the server if each job opened a connection. So beyond a few, each waits 100 ms for every job ahead of it, and at most 2 s. */
   async #awaitKept(key: string, ahead: number, signal: AbortSignal): Promise<void> {
-    for (let polls = Math.min(10 * ahead, 200); polls > 0 && !signal.aborted && !this.#hasIdle(key); polls--)
-      await pause(10, { clock: systemClock });
+    if (ahead < opensAtOnce || this.#hasIdle(key)) return;
+    let wake!: () => void;
+    const woken = new Promise<void>((resolve) => (wake = resolve));
+    this.#waiting.set(wake, key);
+    const timer = setTimeout(wake, Math.min(100 * ahead, 2_000));
+    const forget = whenAborted(signal, wake);
+    await woken;
+    this.#waiting.delete(wake);
+    clearTimeout(timer);
+    forget();
+  }
+
+  #wakeNext(key: string): void {
+    for (const [wake, wanted] of this.#waiting) {
+      if (wanted !== key) continue;
+      this.#waiting.delete(wake);
+      wake();
+      return;
+    }
   }
 
   #hasIdle(key: string): boolean {
@@ -126,6 +156,7 @@ export class Connections {
     const idleTime = this.#hasIdle(key) ? 1_000 : this.driver.idleTime;
     const timer = setTimeout(() => this.#remove(connection).close(), idleTime).unref();
     this.#idle.set(connection, { key, timer });
+    this.#wakeNext(key);
   }
 
   #closeUnwanted(): void {

@@ -1,8 +1,9 @@
 // One connection to PostgreSQL through `pg`: it runs transactions, reads rows in batches, and converts their values.
 import { importPeer } from '@muster/backends';
-import type { Client, Connection as Wire, FieldDef, QueryArrayResult } from 'pg';
+import type { Client, Connection as Wire, FieldDef } from 'pg';
 import { checkNames, isoTime } from './columns.ts';
 import type { Access, Column, Connection, Row } from './driver.ts';
+import { type Parameter, Pipeline, type Result } from './postgres-pipeline.ts';
 import { jsonOf, numbered, sql, type Sql, subquery } from './statement.ts';
 
 type Reader = readonly [kind: Column['kind'], read: (text: string) => unknown, form?: string];
@@ -38,13 +39,17 @@ const readerOf = ({ dataTypeID }: FieldDef): Reader => readers.get(dataTypeID) ?
 export const watchClient = 'client_connection_check_interval=250';
 
 /** They last for one transaction, so that they also hold behind a pooler. */
-const settings = [watchClient, 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex']
-  .map((setting) => `SET LOCAL ${setting}`)
-  .join('; ');
+const settings = [watchClient, 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex'];
 
-/** As DISCARD ALL, which cannot share a message with the end of a transaction. Behind a pooler, only that message reaches the same session. */
-const reset =
-  'RESET ALL; RESET SESSION AUTHORIZATION; RESET ROLE; CLOSE ALL; DEALLOCATE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()';
+/**
+ * As DISCARD ALL, which cannot share a message with the end of a transaction. Behind a pooler, only that message reaches the same session.
+ * A reader is always rolled back, which undoes the rest.
+ */
+const resets: Readonly<Record<Access, string>> = {
+  read: 'DEALLOCATE ALL; SELECT pg_advisory_unlock_all()',
+  write:
+    'RESET ALL; RESET SESSION AUTHORIZATION; RESET ROLE; CLOSE ALL; DEALLOCATE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()',
+};
 
 export async function connect(url: URL, access: Access, timeZone = 'server'): Promise<Connection> {
   const { default: pg } = await importPeer('postgres adapter', 'pg', () => import('pg'));
@@ -58,15 +63,22 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
   let isOpen = true;
   client.on('error', () => (isOpen = false));
   await client.connect();
-  const send = async (statement: Sql): Promise<QueryArrayResult> => {
+  const pipeline = new Pipeline(client);
+  const zone = timeZone === 'server' ? [] : [`TimeZone=${client.escapeLiteral(timeZone)}`];
+  const beginning = [
+    access === 'read' ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : 'BEGIN',
+    ...[...settings, ...zone].map((setting) => `SET LOCAL ${setting}`),
+  ];
+  const prepare = async (statement: Sql): Promise<[text: string, values: Parameter[]]> => {
     const text = numbered(statement);
     // As JSON, an empty array of PostgreSQL would be an empty object.
     const types = statement.values.some(Array.isArray) ? await parameterTypesOf(client, text) : [];
     const values = statement.values.map((value, at) =>
-      Array.isArray(value) && jsonTypes.has(types[at]) ? jsonOf(value) : bound(value),
+      Array.isArray(value) && jsonTypes.has(types[at]) ? jsonOf(value) : parameterOf(value),
     );
-    return client.query({ text, values, rowMode: 'array' });
+    return [text, values];
   };
+  const send = async (statement: Sql): Promise<Result> => pipeline.send(...(await prepare(statement)));
   // While a statement runs, `end` destroys the socket.
   const close = (): void => {
     if (isOpen) client.end().catch(() => undefined);
@@ -77,11 +89,13 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
     interrupt: close,
     isUsable: () => isOpen,
     async begin() {
-      const mode = access === 'read' ? 'ISOLATION LEVEL REPEATABLE READ READ ONLY' : '';
-      const zone = timeZone === 'server' ? '' : `SET LOCAL TimeZone=${client.escapeLiteral(timeZone)}`;
-      await send(sql.raw(`BEGIN ${mode}; ${settings}; ${zone}`));
+      if (access === 'write') await client.query(beginning.join('; '));
+      else for (const text of beginning) pipeline.defer(text);
     },
-    end: (how) => client.query(`${how}; ${reset}`),
+    end(how) {
+      const hasBegun = !pipeline.clear().includes(beginning[0] as string);
+      return hasBegun ? client.query(`${how}; ${resets[access]}`) : Promise.resolve();
+    },
     async describe(query) {
       const { fields } = await send(sql`SELECT * FROM ${subquery(query)} LIMIT 0`);
       const others = fields.map(({ dataTypeID }) => dataTypeID).filter((id) => !readers.has(id) && id >= firstOwnType);
@@ -93,7 +107,10 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
       }));
     },
     async run(statement) {
-      const results = [await send(statement)].flat();
+      if (access === 'read') return { changes: 0, rows: rowsOf(await send(statement)) };
+      // A writer's text may have several statements, which a pipeline refuses.
+      const [text, values] = await prepare(statement);
+      const results = [await client.query({ text, values, rowMode: 'array' })].flat();
       const changes = results.reduce(
         (sum, { command, rowCount }) => sum + (command === 'SELECT' ? 0 : (rowCount ?? 0)),
         0,
@@ -101,16 +118,17 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
       return { changes, rows: results.flatMap(rowsOf) };
     },
     async *read(query) {
-      await send(sql`DECLARE muster NO SCROLL CURSOR FOR ${query}`);
+      pipeline.defer(...(await prepare(sql`DECLARE muster NO SCROLL CURSOR FOR ${query}`)));
       for (let count = 32; ;) {
-        const result = await send(sql.raw(`FETCH ${count} FROM muster`));
+        const result = await pipeline.send(`FETCH ${count} FROM muster`);
         yield rowsOf(result);
         if (result.rows.length < count) break;
         // Batches grow to about 256 KB.
-        const size = result.rows.flat().reduce((sum: number, text: string | null) => sum + 8 + (text?.length ?? 0), 1);
+        let size = 1;
+        for (const texts of result.rows) for (const text of texts) size += 8 + (text?.length ?? 0);
         count = Math.ceil(count * Math.min(4, 2 ** 18 / size));
       }
-      await send(sql`CLOSE muster`);
+      pipeline.defer('CLOSE muster');
     },
   };
 }
@@ -137,10 +155,18 @@ function parameterTypesOf(client: Client, text: string): Promise<number[]> {
   });
 }
 
-/** `pg` would print a Date in the zone of this machine, which a plain timestamp would keep. */
-function bound(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(bound);
-  return value instanceof Date ? value.toISOString() : value;
+/** A Date is printed in UTC, since a plain timestamp would keep the zone of this machine. */
+function parameterOf(value: unknown): Parameter {
+  if (value === null) return null;
+  if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);
+  if (Array.isArray(value)) return `{${value.map(itemText).join()}}`;
+  return value instanceof Date ? value.toISOString() : String(value as string);
+}
+
+function itemText(item: unknown): string {
+  const parameter = parameterOf(item) ?? 'NULL';
+  if (typeof parameter !== 'string') return `"\\\\x${parameter.toString('hex')}"`;
+  return item === null || Array.isArray(item) ? parameter : `"${parameter.replaceAll(/["\\]/g, '\\$&')}"`;
 }
 
 function columnOf(field: FieldDef): Column {
@@ -153,7 +179,7 @@ function columnOf(field: FieldDef): Column {
 
 const withoutTrailingZeros = (text: string): string => (text.includes('.') ? text.replace(/\.?0*$/, '') : text);
 
-function rowsOf({ fields, rows }: QueryArrayResult): Row[] {
+function rowsOf({ fields, rows }: Result): Row[] {
   checkNames(fields.map(({ name }) => name));
   const columns = fields.map((field, at) => ({ at, name: field.name, read: readerOf(field)[1] }));
   return rows.map((texts) => {
