@@ -9,5 +9,7 @@ export { sqlite } from './sqlite.ts';
 export { sql } from './statement.ts';
 export type { Sql } from './statement.ts';
 export { declareTables } from './tables/declare.ts';
-export { query } from './tables/query.ts';
+export type { WriteOptions } from './tables/output.ts';
+export { describeTables, explain, query } from './tables/query.ts';
 export type { QueryRows } from './tables/query.ts';
+export type { TableDescription } from './tables/table-description.ts';

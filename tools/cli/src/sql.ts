@@ -1,16 +1,28 @@
-// `muster sql`: runs one SELECT over the tables that the jobs module declares, and prints its rows.
+// `muster sql`: runs one SELECT over the tables that the jobs module declares, and prints or writes its rows.
 
-import { badUsage, byteSize, defined, option, repeated, toggle, type Given } from '@muster/base/cli';
+import {
+  badUsage,
+  byteSize,
+  commaList,
+  defined,
+  nonEmptyText,
+  option,
+  repeated,
+  toggle,
+  type Given,
+} from '@muster/base/cli';
 import { readInput } from '@muster/base/os';
 import { many, printable } from '@muster/base/text';
 import { type Cluster } from 'muster';
 import { warnWithoutMap } from '@muster/coordinator';
 import { localShardsFile } from './local-clusters.ts';
-import { query, sql as tag, type Sql } from '@muster/sql';
+import { describeTables, explain, query, sql as tag, type Sql } from '@muster/sql';
+import { jsonLine } from './call.ts';
 import { command, milliseconds, type Terminal } from './command.ts';
 import { clusterOf, serviceFlags } from './looking.ts';
 import { formats } from './row-formats.ts';
 import { mapIn } from './shards.ts';
+import { describedAsText } from './table-descriptions.ts';
 import { locatedAtAnyCopy } from './whereabouts.ts';
 
 const flags = {
@@ -18,6 +30,20 @@ const flags = {
   csv: toggle('prints CSV with a header'),
   json: toggle('prints one JSON object a line'),
   explain: toggle('also prints what each shard ran and sent, to standard error'),
+  output: option(
+    'PATH',
+    'writes the rows to a file of this machine: .parquet, .csv, .tsv or .jsonl, the last three also with .gz or .zst',
+    nonEmptyText,
+  ),
+  'partition-by': option(
+    'COLUMNS',
+    'makes the output a folder, with a file for each value of these columns',
+    commaList,
+  ),
+  replace: toggle('replaces the output if it exists'),
+  'keep-formulas': toggle("writes text such as =A1 to a CSV file without a leading '"),
+  plan: toggle('prints how the statement would run, and does not run it'),
+  describe: toggle("prints each table's columns, types, files, bytes and the options that were found"),
   shards: option(
     'FILE',
     "the shard map as JSON, unless the nodes have stored one (default: that of this project's service)",
@@ -32,37 +58,86 @@ const flags = {
 export const sql = command({
   says: 'runs one SELECT over all shards, and prints its rows',
   about:
-    'runs one SELECT over the tables that the jobs module declares, and prints its rows as a table. A terminal shows its progress, and Ctrl-C cancels it. It needs the cluster secret: the keys of observers and operators send no statement.',
+    'runs one SELECT over the tables that the jobs module declares, and prints its rows as a table, or writes them to a file. A terminal shows its progress, and Ctrl-C cancels it. It needs the cluster secret: the keys of observers and operators send no statement.',
   forms: {
     'muster sql STATEMENT [options]': `as in: muster sql 'SELECT count(*) FROM orders WHERE total > $1' --param 100`,
+    'muster sql STATEMENT --output PATH [options]': 'the file appears whole or not at all',
+    'muster sql --describe [TABLE…] [options]': 'shows how these tables, or all, are read',
   },
   terms: { Arguments: { STATEMENT: "in DuckDB's dialect; - reads it from standard input" } },
   flags,
   takesPositionals: true,
   async run(args, terminal) {
-    const { csv, json, explain, tables, timeout, 'max-bytes': maxBytes } = args;
-    if (csv && json) throw badUsage('--csv and --json: give one of the two.');
+    checkCombination(args);
+    if (args.describe) return describe(args, terminal);
+    const { csv, json, output, tables, timeout, 'max-bytes': maxBytes } = args;
     const statement = statementOf(args);
     await using cluster = await withShards(args);
+    const options = { ...defined({ tables, timeout, maxBytes }), signal: terminal.end };
+    if (args.plan) {
+      const plan = await explain(cluster, statement, options);
+      terminal.out(json ? `${jsonLine(plan)}\n` : printableLines(String(plan)));
+      return 0;
+    }
     using progress = progressOn(terminal);
     await using rows = query(cluster, statement, {
-      ...defined({ tables, timeout, maxBytes }),
-      ...(explain && { explain }),
-      signal: terminal.end,
+      ...options,
+      ...(args.explain && { explain: true }),
       onProgress: progress.show,
     });
-    const format = formats[csv ? 'csv' : json ? 'json' : 'table'](() => rows.columns);
-    for await (const batch of rows.batches()) {
+    const chosen = csv ? 'csv' : json ? 'json' : undefined;
+    if (output === undefined) {
+      const format = formats[chosen ?? 'table'](() => rows.columns);
+      for await (const batch of rows.batches()) {
+        progress[Symbol.dispose]();
+        terminal.out(format.add(batch));
+        await terminal.drained?.();
+      }
       progress[Symbol.dispose]();
-      terminal.out(format.add(batch));
-      await terminal.drained?.();
+      terminal.out(format.end());
+    } else {
+      const written = await rows.writeTo(output, {
+        ...defined({ format: chosen, partitionBy: args['partition-by'] }),
+        replace: args.replace,
+        escapeFormulas: !args['keep-formulas'],
+      });
+      progress[Symbol.dispose]();
+      const size = `${many(written.bytes, 'byte')} in ${many(written.files.length, 'file')}`;
+      terminal.out(printableLines(`Wrote ${many(written.rows, 'row')} to ${output}: ${size}.`));
     }
-    progress[Symbol.dispose]();
-    terminal.out(format.end());
-    if (rows.plan) terminal.err(`${String(rows.plan).split('\n').map(printable).join('\n')}\n`);
+    if (rows.plan) terminal.err(printableLines(String(rows.plan)));
     return 0;
   },
 });
+
+const printableLines = (text: string): string => `${text.split('\n').map(printable).join('\n')}\n`;
+
+function checkCombination(args: Given<typeof flags>): void {
+  const exclusive = [
+    ['csv', 'json'],
+    ['output', 'plan', 'describe'],
+    ['csv', 'plan', 'describe'],
+  ] as const;
+  for (const names of exclusive) {
+    const [first, second] = names.filter((name) => args[name]);
+    if (second !== undefined) throw badUsage(`--${first} and --${second}: give one of the two.`);
+  }
+  const stray = (['partition-by', 'replace', 'keep-formulas'] as const).find((name) => args[name]);
+  if (stray !== undefined && args.output === undefined) throw badUsage(`--${stray} needs --output.`);
+}
+
+async function describe(args: Given<typeof flags>, terminal: Terminal): Promise<number> {
+  const { words, tables, timeout } = args;
+  await using cluster = await withShards(args);
+  const only = words.length > 0 ? words : undefined;
+  const all = await describeTables(cluster, { ...defined({ only, tables, timeout }), signal: terminal.end });
+  terminal.out(
+    args.json
+      ? all.map((table) => `${jsonLine(table)}\n`).join('')
+      : all.map(describedAsText).map(printableLines).join('\n'),
+  );
+  return all.some(({ error }) => error !== undefined) ? 1 : 0;
+}
 
 function parameterOf(text: string): unknown {
   if (/^-?[1-9]\d{15,}$/.test(text)) return BigInt(text);

@@ -1,11 +1,20 @@
 // Runs the statement's own text in this executor, over views of all the data. If it fails before the first row, the shards run the statement.
 import { statSync } from 'node:fs';
-import { LruCache, messageOf } from '@muster/base';
+import { type ClusterError, LruCache, messageOf } from '@muster/base';
+import { load, settingsForWriting } from '../load-duckdb.ts';
 import { type StatementContext, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
 import { isShared, leftOutBy, withProofs } from './file-tables.ts';
-import { type Description, type KnownFiles, type Rows, type Shard, Stale } from './messages.ts';
+import {
+  type Answer,
+  type Bound,
+  type Description,
+  type KnownFiles,
+  type Rows,
+  type Shard,
+  Stale,
+} from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
 import { compareIds, hasAll } from './placement.ts';
 import { SandboxedDuckDb, versionOf } from './sandboxed-duckdb.ts';
@@ -13,6 +22,7 @@ import { batchesOf } from './results.ts';
 import { asUnified, projection, type Table } from './schema.ts';
 import { ShardData, type Stored } from './shard-data.ts';
 import { isSelect, quoted } from './tree.ts';
+import { writeResult } from './write-stage.ts';
 
 /** Up to this many bytes of files, other nodes would not save the time that it takes to ask them. */
 const smallBytes = 2 ** 23;
@@ -49,13 +59,13 @@ interface Attempt extends StatementContext {
 const surveys = new LruCache<string, Survey>(2 ** 12);
 
 /** Returns why it has not run the statement. Undefined: it has. */
-export async function* runInPlace(context: StatementContext): AsyncGenerator<Rows, string | undefined> {
-  let last: Rows | undefined;
+export async function* runInPlace(context: StatementContext): AsyncGenerator<Answer, string | undefined> {
+  let last: Answer | undefined;
   let attempt: Attempt = { ...context, earlier: [], takesSnapshot: false };
   for (let tries = 1; ; tries += 1) {
     const opened: ShardData[] = [];
     try {
-      for await (last of run(attempt, opened, last)) {
+      for await (last of run(attempt, opened, last as Rows | undefined)) {
         tries = 1;
         yield last;
       }
@@ -64,15 +74,18 @@ export async function* runInPlace(context: StatementContext): AsyncGenerator<Row
       context.ctx.signal.throwIfAborted();
       if (error instanceof Stale && tries < 4)
         attempt = { ...context, earlier: last ? opened : [], takesSnapshot: true };
-      else if (last === undefined) return messageOf(error).split('\n')[0];
+      // The shards would write the same files.
+      else if (last === undefined && (error as ClusterError).detail !== 'output')
+        return messageOf(error).split('\n')[0];
       else throw error;
     }
   }
 }
 
 /** `sent`: the last batch of a run whose files have changed. */
-async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefined): AsyncGenerator<Rows, void> {
+async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefined): AsyncGenerator<Answer, void> {
   const { request, ctx } = context;
+  const { purpose } = request;
   const { sandbox, statement, replicas, described } = await prepare(context, opened).finally(async () => {
     for (const data of opened) await data[Symbol.asyncDispose]();
   });
@@ -80,20 +93,36 @@ async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefine
     request.reportsProgress && ctx.progress({ done, total: replicas.length, bytes: 0 });
   using session = await sandbox.engine.connect(ctx.signal);
   const threads = request.explain ? await session.value<number>("current_setting('threads')::INTEGER") : 0;
-  const last = { node: ctx.node, sql: statement.text, threads };
+  const last = {
+    node: ctx.node,
+    sql: statement.text,
+    threads,
+    ...(purpose?.is === 'plan' && { steps: await stepsOf(statement, session) }),
+  };
   const explanation = request.explain
     ? { way: 'one executor' as const, queries: [], leftOut: leftOutBy(described), last }
     : undefined;
+  const head = { columns: statement.columns, explanation };
+  if (purpose?.is === 'plan') return yield { is: 'plan', head, isLast: true };
+  const hasChanged = (): boolean => opened.some(({ files }) => files.hasChanged());
+  const hasReadOthers = (): boolean => opened.some(({ files }) => files.isReplaced() || files.hasGrown());
   report(0);
+  if (purpose?.is === 'write') {
+    const replies = await writeResult(context, purpose.output, session, statement, head).catch((error: Error) =>
+      Promise.reject(hasChanged() ? new Stale() : error),
+    );
+    if (hasReadOthers()) throw new Stale();
+    report(replicas.length);
+    return yield* replies;
+  }
   const result = await session.stream(statement);
   report(replicas.length);
-  const hasChanged = (): boolean => opened.some(({ files }) => files.hasChanged());
   // DuckDB opens each file by its name when it gets there. To sort or group, it has read them all before the first row.
   const { tree } = context.parsed;
   const isReading =
     !tree.modifiers.some(({ type }) => type === 'ORDER_MODIFIER') && !(isSelect(tree) && tree.group_sets.length > 0);
   const isExposed = isReading && opened.some(({ files }) => files.isExposed());
-  const batches = batchesOf(session.api, result, { columns: statement.columns, explanation }, context, sent);
+  const batches = batchesOf(session.api, result, head, context, sent);
   // Rows wait here until the files are known to be those that were listed. With many files, that takes longer than a batch.
   const held: Rows[] = [];
   let checkAt = 0;
@@ -105,13 +134,18 @@ async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefine
       if (isExposed && !rows.isLast && performance.now() < checkAt) continue;
       const began = performance.now();
       const mayDiffer = isReading || checkAt === 0;
-      if (mayDiffer && opened.some(({ files }) => files.isReplaced() || files.hasGrown())) throw new Stale();
+      if (mayDiffer && hasReadOthers()) throw new Stale();
       checkAt = began + 10 * (performance.now() - began);
       yield* held.splice(0);
     }
   } catch (error) {
     throw hasChanged() ? new Stale() : error;
   }
+}
+
+async function stepsOf({ text, values }: Bound, session: Session): Promise<string> {
+  const rows = await session.rows<{ explain_value: string }>(`EXPLAIN (FORMAT text)\n${text}`, values);
+  return rows.map((row) => row.explain_value.trimEnd()).join('\n');
 }
 
 /** Makes the views. It adds the replicas that it opens to `opened`. @throws the reason why the shards must run the statement */
@@ -136,7 +170,8 @@ async function prepare(context: Attempt, opened: ShardData[]) {
 
   const meaning = { ...declaration.settings, ...described[0]?.settings };
   const bounds = Object.entries(ofDatabase).filter(([name]) => resources.test(name));
-  const settings = { ...Object.fromEntries(bounds), ...meaning };
+  const forWriting = request.purpose?.is === 'write' && settingsForWriting(await load());
+  const settings = { ...forWriting, ...Object.fromEntries(bounds), ...meaning };
   const isParallel = isAlone && parsed.unorderedCalls.length === 0;
   const sandbox = await SandboxedDuckDb.of(ctx, declaration.id, { settings, paths, isParallel });
   // A database has more than its declared tables, such as macros. So the statement must bind where none is attached.

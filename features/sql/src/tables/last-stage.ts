@@ -30,6 +30,7 @@ import {
   type Reply,
   type Typed,
 } from './messages.ts';
+import { selectionOf } from './output-columns.ts';
 import { bytesOf, readParts, rowsOf } from './parts.ts';
 import { isTrusted, type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
@@ -38,6 +39,7 @@ import { digestOf } from './schema.ts';
 import { joinedBytes, largeBytes, manyTables, planWithSmall, smallAmong, withSent } from './small-tables.ts';
 import { maxSentBytes } from './storage.ts';
 import { isTable, nodesIn, quoted } from './tree.ts';
+import { writeResult } from './write-stage.ts';
 
 interface Planned extends Plan {
   readonly columns: readonly Typed[];
@@ -62,6 +64,7 @@ export async function* lastStage(
 /** Tries the statement on the shards until it succeeds, or until `next` gives up. */
 async function* runOnShards(context: StatementContext, reason: string): AsyncGenerator<Reply, void> {
   const { declaration, parsed, ctx } = context;
+  const { purpose } = context.request;
   const shards = new ShardGatherer(declaration, context.request, ctx);
   const key = JSON.stringify([declaration.id, parsed.tables]);
   let state = firstTry(context.request.without);
@@ -84,7 +87,10 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
     if (!isTrusted(session)) warnOfVersion(session, ctx);
     let plan: Planned | undefined;
     let ready: Ready;
-    const explain = ({ plan: { last }, queries, exchanges }: Stage, notExchanged?: string): Explanation | undefined =>
+    const explain = (
+      { plan: { last }, queries, exchanges }: Omit<Stage, 'fetched'>,
+      notExchanged?: string,
+    ): Explanation | undefined =>
       request.explain
         ? {
             way: 'shards',
@@ -109,6 +115,12 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
         isPlain: state.fault !== undefined,
       };
       plan = await planOf({ ...situation, described: withPlaces(described, parsed.tables, state.places) });
+      if (purpose?.is === 'plan') {
+        const explanation = explain({ plan, queries: queriesOf(plan, described), exchanges: [] });
+        return yield { is: 'plan', head: { columns: plan.columns, explanation }, isLast: true };
+      }
+      // A wrong column to partition by is refused before any row travels.
+      if (purpose?.is === 'write') selectionOf(plan.columns, purpose.output);
       ready = await bringRows(plan, situation, shards, kept === undefined);
     } catch (error) {
       ctx.signal.throwIfAborted();
@@ -132,10 +144,21 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
     // The next statement learns whether the sizes of its tables have changed.
     if (parsed.tables.length > 1 && bytesOf(stage.queries.flatMap((each) => each.shards)) >= largeBytes)
       descriptions.delete(key);
-    const explanation = explain(stage, notExchanged);
-    return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, context);
+    const head = { columns, explanation: explain(stage, notExchanged) };
+    if (purpose?.is === 'write')
+      return yield* await writeResult(context, purpose.output, session, { ...last, text }, head);
+    return yield* batchesOf(session.api, await session.stream({ ...last, text }), head, context);
   }
 }
+
+/** The queries of a plan that has not run. */
+const queriesOf = ({ sent = [], fetches }: Plan, described: readonly Description[]): Explanation['queries'] =>
+  [...sent, ...fetches].map(({ view, sql, fragment }) => ({
+    name: view,
+    sql,
+    shards: [],
+    asks: fragment.shards ?? described.map(({ shard }) => shard),
+  }));
 
 /** Lets the last stage read the rows that have come. Returns its text. */
 async function withRowsOf({ stage, files }: Ready, hasManyTables: boolean, session: Session): Promise<string> {

@@ -8,9 +8,12 @@
 //                                  ── parts ─────> any nodes   twice for each exchange
 //                                  <─ made… | failed
 //           <─ rows… | failed
+//
+// With a `purpose`, the last stage answers with `saved, file…`, `plan` or `table…` in place of rows.
 import { ClusterError, type ErrorCode, messageOf } from '@muster/base';
 import type { FileKind, ReaderOptions } from './file-options.ts';
 import type { Batch } from './packed-columns.ts';
+import type { TableDescription } from './table-description.ts';
 
 export type ShardId = number | string;
 
@@ -38,6 +41,21 @@ export interface Placement {
   readonly shards: readonly Shard[];
 }
 
+/** How a result is written. It has no path, which only the caller knows. */
+export interface Output {
+  readonly format: FileKind;
+  readonly hasTabs: boolean;
+  readonly packing: 'gz' | 'zst' | undefined;
+  readonly partitionBy: readonly string[];
+  readonly escapeFormulas: boolean;
+}
+
+/** What a caller wants in place of rows. */
+export type Purpose =
+  | { readonly is: 'write'; readonly output: Output }
+  | { readonly is: 'plan' }
+  | { readonly is: 'describe'; readonly only: readonly string[] | undefined };
+
 export interface LastRequest {
   readonly stage: 'last';
   /** The text around the values. */
@@ -53,6 +71,11 @@ export interface LastRequest {
   /** Undefined: the statement comes from a job. */
   readonly placement?: Placement | undefined;
   readonly priority?: number | undefined;
+  /**
+   * It has the statement, and `texts` then has a harmless one. Version 0.6 ignores this field and answers with rows, which shows
+   * its age.
+   */
+  readonly purpose?: Purpose & Pick<LastRequest, 'texts' | 'values'>;
   /** For tests, which compare the rewrites with the plain way. With any list, the shards are asked. */
   readonly without?: readonly Rewrite[];
   /** For tests too: however few the rows and the nodes are. */
@@ -148,6 +171,11 @@ export interface DescribeRequest extends Grouped {
   readonly files?: FragmentsRequest['files'];
 }
 
+/** Asks how a replica stores a table. Version 0.6 answers with a description. */
+export interface StorageRequest extends DescribeRequest {
+  readonly storageOf: string;
+}
+
 export interface FragmentsRequest extends Grouped {
   readonly stage: 'fragments';
   readonly tables: readonly string[];
@@ -200,7 +228,7 @@ export interface Made {
   readonly ms: number;
 }
 
-export type Request = LastRequest | DescribeRequest | FragmentsRequest | PartsRequest;
+export type Request = LastRequest | DescribeRequest | StorageRequest | FragmentsRequest | PartsRequest;
 
 /** A query that shards run, and whose rows they send as a Parquet file. */
 export interface Fragment extends Bound {
@@ -373,7 +401,13 @@ export interface Explanation {
   /** Why it did not run in one executor. */
   readonly reason?: string;
   /** The queries that shards have run. The last stage reads their rows under `name`. */
-  readonly queries: readonly { readonly name: string; readonly sql: string; readonly shards: readonly Sent[] }[];
+  readonly queries: readonly {
+    readonly name: string;
+    readonly sql: string;
+    readonly shards: readonly Sent[];
+    /** Only from `explain`: the shards that would run it. */
+    readonly asks?: readonly ShardId[];
+  }[];
   /** In their order. The queries that follow one have its buckets as their shards. */
   readonly exchanges?: readonly Exchanged[];
   /** Why rows that were worth an exchange went to the last stage. */
@@ -386,21 +420,73 @@ export interface Explanation {
   }[];
   /** The files and lines of its tables that are not read, such as a last line that is unfinished. */
   readonly leftOut?: readonly string[] | undefined;
-  /** `threads`: how many one executor could use. */
-  readonly last: { readonly node: string; readonly sql: string; readonly threads?: number };
+  /** `threads`: how many one executor could use. `steps`: DuckDB's plan in that executor, only from `explain`. */
+  readonly last: { readonly node: string; readonly sql: string; readonly threads?: number; readonly steps?: string };
+}
+
+export interface Head {
+  readonly columns: readonly Typed[];
+  readonly explanation: Explanation | undefined;
 }
 
 export type Rows = Batch & {
   readonly is: 'rows';
   /** Only in the first batch. */
-  readonly head?: { readonly columns: readonly Typed[]; readonly explanation: Explanation | undefined } | undefined;
+  readonly head?: Head | undefined;
   /** How many batches there were so far, and a hash of them all. */
   readonly count: number;
   readonly digest: string;
   readonly isLast: boolean;
 };
 
-export type Reply = ShardReply | Made | Rows;
+/** The files of a result are written, and their bytes follow. A node that takes over begins again with this. */
+export interface Saved {
+  readonly is: 'saved';
+  readonly head: Head;
+  /** `keys`: the values that name its partition. */
+  readonly files: readonly {
+    readonly keys: readonly (string | null)[];
+    readonly rows: number;
+    readonly bytes: number;
+  }[];
+  readonly isLast: boolean;
+}
+
+export interface FileBytes {
+  readonly is: 'file';
+  /** Its index in `Saved.files`. */
+  readonly file: number;
+  readonly bytes: Uint8Array;
+  readonly isLast: boolean;
+}
+
+export interface PlanReply {
+  readonly is: 'plan';
+  readonly head: Head;
+  readonly isLast: true;
+}
+
+export interface Described {
+  readonly is: 'table';
+  readonly table: TableDescription;
+  readonly isLast: boolean;
+}
+
+export interface Storage extends Pick<TableDescription, 'format' | 'fileCount' | 'files'> {
+  readonly is: 'storage';
+  readonly shard: ShardId;
+  /** NaN: unknown. */
+  readonly bytes: number;
+  readonly isLast: true;
+}
+
+/** The replies of a last stage. */
+export type Answer = Rows | Saved | FileBytes | PlanReply | Described;
+
+export type Reply = ShardReply | Made | Storage | Answer;
+
+export const tooOld = (task: string): ClusterError =>
+  new ClusterError('version_mismatch', `A node runs Muster 0.6 or older, which cannot ${task}; upgrade all nodes.`);
 
 /** Whether DuckDB finds fault with the statement or the values that it meets, and not with its machine. */
 export const isFaultOfStatement = (error: unknown): boolean =>

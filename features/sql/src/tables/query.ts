@@ -1,9 +1,10 @@
 // `query`, the service's API for one SELECT over all shards. It starts the statement's last stage as a job, and streams
-// its rows back.
+// its rows back, or its files. `explain` and `describeTables` ask that stage too.
 import {
   anInteger,
   anything,
   aText,
+  badOptions,
   checkOptions,
   ClusterError,
   pause,
@@ -12,10 +13,27 @@ import {
   whenAborted,
 } from '@muster/base';
 import { RowReader, type RowSource, type Trace } from '@muster/rexi';
-import { checked, type Sql } from '../statement.ts';
+import { checked, type Sql, sql } from '../statement.ts';
+import type { WriteOptions } from './output.ts';
 import { objectsOf } from './packed-columns.ts';
 import { holderOf, placementOf, type Member } from './placement.ts';
-import { errorOf, type Explanation, type Failed, type LastRequest, type Rows, type Shard } from './messages.ts';
+import {
+  type Answer,
+  type Described,
+  errorOf,
+  type Explanation,
+  type Failed,
+  type FileBytes,
+  type Head,
+  type LastRequest,
+  type Purpose,
+  type Rows,
+  type Saved,
+  type Shard,
+  tooOld,
+} from './messages.ts';
+import type { TableDescription } from './table-description.ts';
+import type { Written } from './write-to.ts';
 
 /** How a statement was run. `String(plan)` prints it. */
 export interface QueryPlan extends Explanation {
@@ -76,12 +94,52 @@ export function query<Row = Record<string, unknown>>(
   return new QueryRows(new Statement<Row>(cluster, checked(statement), options));
 }
 
-/** The rows of a statement. Read them once: with `for await`, in batches, or all at once. Leaving the loop stops every stage. */
+/**
+ * Returns the plan of a statement, and does not run it.
+ * @example
+ * console.log(String(await explain(cluster, sql`SELECT country, avg(total) FROM orders GROUP BY country`)));
+ */
+export async function explain(
+  cluster: Streams,
+  statement: Sql,
+  options: Omit<QueryOptions, 'explain'> = {},
+): Promise<QueryPlan> {
+  checkOptions(options, rules, { of: 'explain' });
+  const planned = new Statement(cluster, checked(statement), { ...options, explain: true });
+  for await (const _ of planned.answers({ is: 'plan' }));
+  return planned.plan as QueryPlan;
+}
+
+/** Options of `describeTables`. */
+export interface DescribeOptions extends Pick<QueryOptions, 'tables' | 'signal' | 'timeout' | 'priority' | 'trace'> {
+  /** The names of the tables. If one cannot be read, the call fails. Default: all, and such a table has an `error`. */
+  readonly only?: readonly string[];
+}
+
+const someNames = {
+  holds: (value: unknown) => Array.isArray(value) && value.length > 0 && value.every(aText.holds),
+  is: 'a non-empty list of names',
+};
+
+/** Returns each declared table's columns and types, its files and bytes, and the options with which they are read. */
+export async function describeTables(cluster: Streams, options: DescribeOptions = {}): Promise<TableDescription[]> {
+  checkOptions(options, { ...rules, only: someNames }, { of: 'describeTables' });
+  const { only, ...others } = options;
+  // A node that takes over begins again.
+  const tables = new Map<string, TableDescription>();
+  for await (const { table } of new Statement(cluster, sql``, others).answers<Described>({ is: 'describe', only }))
+    tables.set(table.name, table);
+  return [...tables.values()];
+}
+
+interface Source<Row> extends RowSource<Row>, Pick<QueryRows, 'columns' | 'plan' | 'writeTo'> {}
+
+/** The rows of a statement. Read them once: with `for await`, in batches, all at once, or into a file. Leaving the loop stops every stage. */
 export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
-  readonly #source: Pick<QueryRows, 'columns' | 'plan'>;
+  readonly #source: Source<Row>;
 
   /** Made by `query`. */
-  constructor(source: RowSource<Row> & Pick<QueryRows, 'columns' | 'plan'>) {
+  constructor(source: Source<Row>) {
     super(source);
     this.#source = source;
   }
@@ -95,6 +153,22 @@ export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
   get plan(): QueryPlan | undefined {
     return this.#source.plan;
   }
+
+  /**
+   * Writes the rows to a file of this machine, as Parquet, CSV or JSON lines. The file appears whole or not at all.
+   * @example
+   * await query(cluster, sql`SELECT country, sum(total) FROM orders GROUP BY country`).writeTo('countries.csv');
+   * @throws ClusterError `bad_options` with the detail `exists`, unless `replace` is set; `limit` if the disk is full
+   */
+  async writeTo(path: string, options: WriteOptions = {}): Promise<Written> {
+    // This counts as the one read of the rows.
+    const unread = this.batches();
+    try {
+      return await this.#source.writeTo(path, options);
+    } finally {
+      await unread.return();
+    }
+  }
 }
 
 /** A last stage holds a process while it waits for the shards. So a burst of statements waits here, where that costs nothing. */
@@ -106,8 +180,10 @@ const semaphores = new WeakMap<Streams, Semaphore>();
  */
 const permitMs = 400;
 
-/** The service's side of a statement: it starts the last stage on a node, and reads its batches of rows. */
-class Statement<Row> implements RowSource<Row> {
+const tasks = { write: 'write a result', plan: 'plan a statement without running it', describe: 'describe tables' };
+
+/** The service's side of a statement: it starts the last stage on a node, and reads its replies. */
+class Statement<Row> implements Source<Row> {
   readonly job: string;
   columns: QueryRows['columns'] = [];
   plan: QueryPlan | undefined;
@@ -116,6 +192,7 @@ class Statement<Row> implements RowSource<Row> {
   readonly #options: QueryOptions;
   readonly #ended = new AbortController();
   #replies: (AsyncIterableIterator<unknown> & { readonly bookmark?: unknown }) | undefined;
+  #purpose: Purpose | undefined;
   #began: number | undefined;
   /** The node to which it was sent, because that has all shards. */
   #holder: string | undefined;
@@ -132,7 +209,7 @@ class Statement<Row> implements RowSource<Row> {
   async pull(): Promise<readonly Row[] | undefined> {
     if (this.#ended.signal.aborted) return undefined;
     try {
-      const reply = await this.#next();
+      const reply = (await this.#next()) as Rows | undefined;
       if (reply === undefined) return undefined;
       if (reply.head !== undefined) this.#learn(reply.head);
       const names = this.columns.map(({ name }) => name);
@@ -141,13 +218,38 @@ class Statement<Row> implements RowSource<Row> {
     } catch (error) {
       if (this.#ended.signal.aborted as boolean) return undefined;
       this.end();
-      if (!(error instanceof ClusterError) || error.code !== 'unknown_job') throw error;
-      throw new ClusterError(
-        'unknown_job',
-        `The jobs module declares no tables; add: export const ${this.job} = declareTables({ … }).`,
-        { cause: error },
-      );
+      throw this.#withAdvice(error);
     }
+  }
+
+  async writeTo(path: string, options: WriteOptions = {}): Promise<Written> {
+    if (this.#began !== undefined) throw badOptions('Some rows were already read; call writeTo on a new query.');
+    const { writeTo } = await import('./write-to.ts');
+    return writeTo(
+      path,
+      options,
+      (output) => this.answers<Saved | FileBytes>({ is: 'write', output }),
+      this.#options.signal,
+    );
+  }
+
+  /** Runs it for something other than rows. Part of that is of no use, so an early end is an error. */
+  async *answers<Reply extends Answer>(purpose: Purpose): AsyncGenerator<Reply, void> {
+    this.#purpose = purpose;
+    let isComplete = false;
+    try {
+      for (let reply = await this.#next(); reply !== undefined; reply = await this.#next()) {
+        if (reply.is === 'rows') throw tooOld(tasks[purpose.is]);
+        if ('head' in reply) this.#learn(reply.head);
+        isComplete = reply.isLast;
+        yield reply as Reply;
+      }
+    } catch (error) {
+      if (!this.#ended.signal.aborted) throw this.#withAdvice(error);
+    } finally {
+      this.end();
+    }
+    if (!isComplete) throw new ClusterError('cancelled', 'The statement was ended before its result was complete.');
   }
 
   end(): void {
@@ -155,11 +257,20 @@ class Statement<Row> implements RowSource<Row> {
     void this.#replies?.return?.();
   }
 
-  async #next(): Promise<Rows | undefined> {
+  #withAdvice(error: unknown): unknown {
+    if (!(error instanceof ClusterError) || error.code !== 'unknown_job') return error;
+    return new ClusterError(
+      'unknown_job',
+      `The jobs module declares no tables; add: export const ${this.job} = declareTables({ … }).`,
+      { cause: error },
+    );
+  }
+
+  async #next(): Promise<Answer | undefined> {
     for (; ; this.#replies = undefined) {
       let reply;
       try {
-        reply = (await (this.#replies?.next() ?? this.#begin())).value as Rows | Failed | undefined;
+        reply = (await (this.#replies?.next() ?? this.#begin())).value as Answer | Failed | undefined;
       } catch (error) {
         if (this.#holder === undefined || /^(cancelled|deadline)$/.test((error as ClusterError).code)) throw error;
         this.#holder = undefined;
@@ -177,7 +288,7 @@ class Statement<Row> implements RowSource<Row> {
   }
 
   async #begin(): Promise<IteratorResult<unknown>> {
-    const { tables: _, maxBytes, explain, timeout = Infinity, ...passed } = this.#options;
+    const { tables: _, maxBytes, explain: explains, timeout = Infinity, ...passed } = this.#options;
     const nodes = this.#cluster.nodes?.() as readonly Member[] | undefined;
     const semaphore = semaphores.get(this.#cluster) ?? new Semaphore(Math.max(4, 2 * (nodes?.length ?? 0)));
     semaphores.set(this.#cluster, semaphore);
@@ -192,7 +303,7 @@ class Statement<Row> implements RowSource<Row> {
     try {
       const { texts, values } = this.#statement;
       const placement = nodes && placementOf(nodes, (this.#cluster.shards ?? []) as readonly Shard[]);
-      const wishes = { maxBytes, explain: explain !== undefined, reportsProgress: passed.onProgress !== undefined };
+      const wishes = { maxBytes, explain: explains !== undefined, reportsProgress: passed.onProgress !== undefined };
       const { job } = this;
       const request: LastRequest = {
         stage: 'last',
@@ -203,6 +314,7 @@ class Statement<Row> implements RowSource<Row> {
         priority: passed.priority,
         takesColumns: true,
         ...wishes,
+        ...(this.#purpose && { texts: ['SELECT 1'], values: [], purpose: { ...this.#purpose, texts, values } }),
       };
       this.#holder = placement && this.#takeOver === undefined ? holderOf(nodes, placement.shards) : undefined;
       const left = timeout === Infinity ? undefined : Math.max(1, Math.ceil(deadline - performance.now()));
@@ -231,7 +343,7 @@ class Statement<Row> implements RowSource<Row> {
     });
   }
 
-  #learn({ columns, explanation }: NonNullable<Rows['head']>): void {
+  #learn({ columns, explanation }: Head): void {
     const names = new Set<string>();
     this.columns = columns.map(({ name, type }) => {
       let unique = name;
@@ -252,9 +364,11 @@ function planOf(explanation: Explanation | undefined): QueryPlan | undefined {
 }
 
 function printed({ way, reason, queries, exchanges = [], notExchanged, declined = [], last }: Explanation): string {
-  if (way === 'one executor') return `one executor on ${last.node}, threads = ${last.threads}: ${last.sql}`;
-  const lines = queries.flatMap(({ name, sql, shards }) => [
-    `${name}: ${sql}`,
+  const steps = last.steps ? `\n${last.steps}` : '';
+  if (way === 'one executor') return `one executor on ${last.node}, threads = ${last.threads}: ${last.sql}${steps}`;
+  const lines = queries.flatMap(({ name, sql: text, shards, asks }) => [
+    `${name}: ${text}`,
+    ...(asks ? [`  would ask ${asks.length === 1 ? 'shard' : 'shards'} ${asks.join(', ')}`] : []),
     ...shards.map(
       ({ shard, node, rows, bytes, ms, declined: why }) =>
         `  shard ${shard} on ${node}: ${rows} rows, ${bytes} bytes, ${Math.round(ms)} ms${why ? `; not in the database, since ${why}` : ''}`,
@@ -267,7 +381,7 @@ function printed({ way, reason, queries, exchanges = [], notExchanged, declined 
   if (notExchanged !== undefined) lines.push(`not exchanged: ${notExchanged}`);
   lines.push(`last stage on ${last.node}: ${last.sql}`);
   if (reason) lines.push(`not in place: ${reason}`);
-  for (const { rewrite, reason: why, sql } of declined)
-    lines.push(`declined ${rewrite}: ${why}${sql ? `; in ${sql.replace(/(?<=^.{100}).+/s, '…')}` : ''}`);
+  for (const { rewrite, reason: why, sql: text } of declined)
+    lines.push(`declined ${rewrite}: ${why}${text ? `; in ${text.replace(/(?<=^.{100}).+/s, '…')}` : ''}`);
   return lines.join('\n');
 }

@@ -64,7 +64,9 @@ export const asUnified = ({ name, columns }: Table): string =>
 const lossy =
   /"(?:[^"]|"")*"|'(?:[^']|'')*'|(?<!(?:STRUCT|UNION)\()\b(U?HUGEINT|INTERVAL|TIME WITH TIME ZONE|TIMETZ)(?=$|[,)[])/g;
 
-export const travelling = (type: string): string => type.replace(lossy, (all, name) => (name ? 'VARCHAR' : all));
+/** A type that Parquet stores exactly. `huge`: the type for integers of 128 bits. */
+export const travelling = (type: string, huge = 'VARCHAR'): string =>
+  type.replace(lossy, (all, name?: string) => (name ? (name.endsWith('HUGEINT') ? huge : 'VARCHAR') : all));
 
 /** Columns are matched by name, and get the type that UNION would give them. */
 export async function unified(

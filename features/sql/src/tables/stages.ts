@@ -3,8 +3,9 @@
 import { badOptions, ClusterError, isObject } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
+import { describeStage, storageOf } from './describe-stage.ts';
 import { lastStage } from './last-stage.ts';
-import { failed, type Reply, type Request, Stale } from './messages.ts';
+import { failed, type LastRequest, type Reply, type Request, Stale } from './messages.ts';
 import { runTasks } from './part-stage.ts';
 import { answerForGroup } from './shard-stage.ts';
 
@@ -18,8 +19,9 @@ export async function* runStage(
   const stage = isObject(request) ? request.stage : undefined;
   try {
     if (stage === undefined) throw badOptions('This job answers statements; send one with query of muster/sql.');
-    if (request.stage === 'last') yield* lastStage(declaration, request, ctx);
+    if (request.stage === 'last') yield* answerCaller(declaration, request, ctx);
     else if (request.stage === 'parts') yield* runTasks(declaration, request, ctx);
+    else if ('storageOf' in request) yield await storageOf(declaration, request.storageOf, ctx);
     else yield* answerForGroup(declaration, request, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
@@ -32,4 +34,11 @@ export async function* runStage(
     if (!isFinal) throw error;
     yield { ...failed(error), isLast: true };
   }
+}
+
+function answerCaller(declaration: Declaration, request: LastRequest, ctx: JobContext): AsyncGenerator<Reply, void> {
+  const { purpose } = request;
+  if (purpose?.is === 'describe') return describeStage(declaration, request, purpose.only, ctx);
+  const { texts, values } = purpose ?? request;
+  return lastStage(declaration, { ...request, texts, values }, ctx);
 }
