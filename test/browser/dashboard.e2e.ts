@@ -108,7 +108,7 @@ describe('The server of the dashboard', () => {
     for (const action of ['kill', 'drain', 'reload', 'log-level'])
       expect(await answerTo(`${url}api/${action}`, { method: 'POST', headers, body: '{}' })).toMatchObject({
         status: 403,
-        text: 'This page is read-only for you.\n',
+        text: expect.stringContaining('This page is read-only for you') as string,
       });
   });
 
@@ -385,11 +385,14 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     await context.close();
   });
 
-  it('an observer has no buttons that change anything', async () => {
+  it('an observer’s buttons are disabled, and say why', async () => {
     const { url } = await open();
     const { page, context } = await openPage(browser, `${url}#/node/a`);
     await page.getByRole('heading', { name: 'Executors' }).waitFor();
-    expect(await page.getByRole('button', { name: /Drain|Reload|Kill/ }).count()).toBe(0);
+    expect(await page.getByRole('button', { name: /Drain|Reload/, disabled: true }).count()).toBe(2);
+    await page.getByRole('button', { name: 'Drain' }).press('Enter');
+    await page.getByText('Start muster dashboard with --operator-key.').waitFor();
+    expect(await page.getByRole('dialog').count()).toBe(0);
     await context.close();
   });
 

@@ -6,9 +6,11 @@ import { useEffect } from 'preact/hooks';
 import type { Listed } from '../src/wire/answers.ts';
 import type { View as ViewName } from '../src/wire/events.ts';
 import { Dialogs } from './parts/dialog.tsx';
+import { Frame } from './parts/frame.tsx';
+import { Stale } from './parts/stale.tsx';
 import { headline, Pill } from './parts/verdict.tsx';
 import { linkTo, place } from './state/place.ts';
-import { connect, hello, look } from './state/server.ts';
+import { connect, cutOffAt, hello, look } from './state/server.ts';
 import { useAnswer } from './state/use-answer.ts';
 import { Actors } from './views/actors.tsx';
 import { CleanUps } from './views/clean-ups.tsx';
@@ -72,10 +74,12 @@ function Menu({ view }: { readonly view: string }): JSX.Element {
 
 function Page(): JSX.Element {
   const { view, name } = place.value;
-  const [title, View] = view === 'node' ? [name, NodeView] : (views[view] ?? ['Overview', Overview]);
+  const [title, View] =
+    view === 'node' ? [name, NodeView] : (new Map(Object.entries(views)).get(view) ?? ['Not found', NotFound]);
   const seen = look.value;
-  const state =
+  const health =
     seen === undefined ? '' : `${seen.level === 'good' || seen.level === 'note' ? '' : '⚠ '}${headline(seen)} – `;
+  const state = cutOffAt.value === undefined ? health : '⚠ Cut off – ';
   // The tab tells the state too.
   useEffect(() => void (document.title = `${view === 'overview' ? state : `${title} – `}Muster`), [title, state]);
   // On narrow screens, the current menu item may be out of view.
@@ -111,6 +115,7 @@ function Page(): JSX.Element {
         </div>
       </header>
       <main id="main" tabIndex={-1}>
+        <Stale />
         <View key={`${view}/${name}`} />
       </main>
       <Dialogs />
@@ -123,6 +128,16 @@ if (app !== null) {
   app.textContent = '';
   render(<Page />, app);
   connect();
+}
+
+function NotFound(): JSX.Element {
+  return (
+    <Frame title="Not found">
+      <p class="empty">
+        No view has this address. <a href={linkTo('overview')}>Go to the overview</a>
+      </p>
+    </Frame>
+  );
 }
 
 function Tasks(): JSX.Element {

@@ -63,6 +63,7 @@ const rules: Rules<DashboardOptions> = {
   may: aFunction,
   hosts: aListOfHosts,
   format: aFunction,
+  showJobData: aSwitch,
   always: aSwitch,
   publicUrl: aUrl,
   grafana: aWebPage,
@@ -70,12 +71,12 @@ const rules: Rules<DashboardOptions> = {
 };
 
 /**
- * Creates the dashboard as a handler for a path of your own server. It is read-only, unless `operator` is given.
+ * Creates the dashboard as a handler for a path of your own server. A visitor whom `may` calls an operator can take every action that the given handles allow.
  * @throws ClusterError `bad_options`
  */
 export function dashboard(options: DashboardOptions): Dashboard {
   checkOptions(options, rules, { of: 'dashboard' });
-  const { observer, operator, cluster, may, hosts, always = false, publicUrl, grafana } = options;
+  const { observer, cluster, may, hosts, showJobData = false, always = false, publicUrl, grafana } = options;
   if (may === undefined)
     throw new ClusterError(
       'bad_options',
@@ -88,6 +89,8 @@ export function dashboard(options: DashboardOptions): Dashboard {
       'bad_options',
       'observer is missing: pass operate({ nodes, roleKey }). The option cluster suffices only with Cluster.local, or a list of addresses without TLS.',
     );
+  const ownOperator = options.operator === undefined && cluster ? observerOf(cluster, 'operator')?.observer : undefined;
+  const operator = options.operator ?? ownOperator;
   const { clock = systemClock } = options.seams ?? {};
   const format = safeFormat(options.format);
   const now = (): number => clock.now();
@@ -95,7 +98,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
   const queues = new QueueHistory({ source, cluster, now, format, nodes: () => watcher.facts });
   const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });
-  const answers = new PageAnswers({ source, watcher, requests, queues, cluster, now, format });
+  const answers = new PageAnswers({ source, watcher, requests, queues, cluster, now, format, showJobData });
   const about = {
     server: Buffer.from(systemEntropy.bytes(6)).toString('hex'),
     isInService: cluster !== undefined,
@@ -108,7 +111,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
     unlisten?.();
     over.abort();
     watcher.stop();
-    await own?.observer.close();
+    await Promise.all([own?.observer.close(), ownOperator?.close()]);
   };
   // An open page is a response without an end, for which a shutdown would wait. With a given observer, it outlives a plain `close()`.
   const ending = own?.leaving ?? (cluster && shutdownOf(cluster));

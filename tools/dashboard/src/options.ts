@@ -4,7 +4,7 @@ import type { Clock } from '@muster/base';
 import type { ServiceCluster } from './service/cluster.ts';
 import type { Actions, Source } from './source.ts';
 
-/** The role of a visitor. `operator` may also kill, drain, reload, set log levels, pause queues and retry their jobs. */
+/** The role of a visitor. `operator` may also take actions, and sees the data of jobs. */
 export type Role = 'observer' | 'operator';
 
 /** The visitor, as `may` has identified them. */
@@ -22,9 +22,9 @@ export interface DashboardOptions {
    * with it. That needs `Cluster.local`, or a list of addresses without TLS.
    */
   readonly observer?: Source;
-  /** Changes them: `operate` with the key of an operator. Default: the page is read-only. */
+  /** Changes them: `operate` with the key of an operator. Default: one for the nodes of `cluster`, under the same conditions as `observer`. */
   readonly operator?: Actions;
-  /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach. Default: none. */
+  /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach, and operators can change its queues and workflows. Default: none. */
   readonly cluster?: ServiceCluster;
   /**
    * The role of the visitor, by your own login. Any other answer, and an error, give a 404. For an open page it is asked again every 2 s.
@@ -32,7 +32,9 @@ export interface DashboardOptions {
   readonly may: (request: IncomingMessage | Request) => Admission | Promise<Admission>;
   /** The names by which browsers may ask for the page, beside those of loopback and `publicUrl`. Others get a 421. Default: any name. */
   readonly hosts?: readonly string[];
-  /** Redacts the message of a failure, which may hold personal data. Default: all of it is shown. */
+  /** Observers too see the arguments, results, progress, log lines and keys of jobs. Default: only operators do. */
+  readonly showJobData?: boolean;
+  /** Redacts the message of a failure, and the data of a job as text. Both may hold personal data. Default: all of it is shown. */
   readonly format?: (message: string) => string;
   /**
    * Asks nodes every 10 s while no page is open, so that the last hour has no gaps. Default: nodes are asked only while a page is

@@ -1,7 +1,8 @@
-// Gives the dashboard a read-only operator for the nodes of a cluster handle, and signals for that handle's end.
+// Gives the dashboard an observer or operator for the nodes of a cluster handle, and signals for that handle's end.
 import { coordinatorOf } from '../children/direct-cast.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { operate, type Operator } from './operator.ts';
+import type { OperatingRole } from './options.ts';
 
 /**
  * An observer of the nodes of a cluster handle, and a signal that is aborted when that handle begins to shut down or close. Undefined: the
@@ -9,6 +10,7 @@ import { operate, type Operator } from './operator.ts';
  */
 export function observerOf(
   cluster: object,
+  role: OperatingRole = 'observer',
 ): { readonly observer: Operator; readonly leaving: AbortSignal } | undefined {
   const coordinator = coordinatorOf.get(cluster);
   // The stand-in for a cluster has no nodes while a framework builds the service.
@@ -17,7 +19,7 @@ export function observerOf(
   const { nodes, secret, secretFile, tls, constants = {} } = coordinator.options;
   if (tls !== undefined || isNodeSource(nodes)) return undefined;
   const addresses = nodes.flatMap((node) => [node].flat().slice(0, 1));
-  const observer = operate({ nodes: addresses, secret, secretFile, constants });
+  const observer = operate({ nodes: addresses, secret, secretFile, constants, role });
   return { observer, leaving: coordinator.leaving.signal };
 }
 

@@ -3,12 +3,13 @@
 import { signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { isOfNodes } from '../../src/wire/actions.ts';
 import { count } from '../format.ts';
-import { act, hello } from '../state/server.ts';
+import { act, cutOffAt, hello } from '../state/server.ts';
 
 /** Something that an operator is about to do. */
 export interface Order {
-  readonly action: 'kill' | 'drain' | 'reload' | 'log-level' | 'queue';
+  readonly action: string;
   readonly fields: object;
   readonly title: string;
   /** A description of its effect. */
@@ -23,14 +24,36 @@ const maxUntyped = 20;
 const order = signal<Order | undefined>(undefined);
 const said = signal<{ readonly text: string; readonly isBad: boolean } | undefined>(undefined);
 
-/** Whether the page has buttons that change something. The server decides again. */
-export function mayAct(): boolean {
-  return hello.value?.role === 'operator';
+/** Why the visitor cannot take an action. Undefined: they can. The server decides again. */
+export function refusalOf(action: string): string | undefined {
+  if (hello.value === undefined || cutOffAt.value !== undefined) return 'The page is not connected to its server.';
+  return hello.value.refusals[isOfNodes(action) ? 'nodes' : 'service'];
 }
 
 /** Opens the confirmation dialog for an action. */
 export function give(next: Order): void {
   order.value = next;
+}
+
+interface ActionProps extends Order {
+  /** The text in the view. Default: that of the dialog's button. */
+  readonly label?: string;
+  /** Why the action is not possible, even for an operator. */
+  readonly whyNot?: string | false | undefined;
+}
+
+/** The button of an action. A disabled one says why in its tooltip, and when it is pressed, since touch screens have no tooltips. */
+export function Action({ label, whyNot, ...next }: ActionProps): JSX.Element {
+  const why = refusalOf(next.action) ?? whyNot;
+  const press = (): void => {
+    if (why) said.value = { text: why, isBad: false };
+    else give(next);
+  };
+  return (
+    <button aria-disabled={Boolean(why)} title={why || undefined} onClick={press}>
+      {label ?? next.button} …
+    </button>
+  );
 }
 
 export function Dialogs(): JSX.Element {
@@ -88,7 +111,7 @@ function Question({ action, fields, title, effect, button, hits, takesReason = f
         )}
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
+            Back
           </button>
           <button
             class="danger"

@@ -5,7 +5,7 @@ import type { JSX } from 'preact';
 import type { ClusterSample, Problem } from '../../src/wire/events.ts';
 import { many } from '../format.ts';
 import { linkTo } from '../state/place.ts';
-import { connection, look } from '../state/server.ts';
+import { cutOffAt, look } from '../state/server.ts';
 import { Sign } from './level.tsx';
 
 /** Whether all is well, in a few words. */
@@ -21,10 +21,10 @@ export function headline({ level, problems, nodes }: ClusterSample): string {
 /** The first thing that an operator sees: healthy or not, and why not. */
 export function Verdict(): JSX.Element {
   const seen = look.value;
-  if (seen === undefined)
+  if (seen === undefined || cutOffAt.value !== undefined)
     return (
       <section class="verdict">
-        <h1>{connection.value === 'lost' ? 'The server of this page does not answer' : 'Connecting …'}</h1>
+        <h1>{cutOffAt.value === undefined ? 'Connecting …' : 'The server of this page does not answer'}</h1>
       </section>
     );
   const { level, problems } = seen;
@@ -66,11 +66,8 @@ function Line({ level, text, hint, view, node, isOnly }: Problem & { readonly is
 /** The health as a badge, for the corner of all other views. */
 export function Pill(): JSX.Element | null {
   const seen = look.value;
-  if (connection.value !== 'open')
-    return (
-      <span class="pill warn">{connection.value === 'lost' ? 'Connection lost, trying again' : 'Connecting …'}</span>
-    );
-  if (seen === undefined) return null;
+  if (cutOffAt.value !== undefined) return <span class="pill warn">Connection lost</span>;
+  if (seen === undefined) return <span class="pill warn">Connecting …</span>;
   const level = seen.level === 'note' ? 'good' : seen.level;
   return (
     <a class={`pill ${level}`} href="#/">

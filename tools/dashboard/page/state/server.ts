@@ -7,17 +7,24 @@ import type { Done } from '../../src/wire/answers.ts';
 import type { Bars, Hello, ClusterSample } from '../../src/wire/events.ts';
 import { TaskBars } from '../canvas/task-bars.ts';
 
-export type Connection = 'connecting' | 'open' | 'lost';
-
 export const hello = signal<Hello | undefined>(undefined);
 export const look = signal<ClusterSample | undefined>(undefined);
-export const connection = signal<Connection>('connecting');
+/** While the connection is lost: when the server was last heard, in milliseconds since 1970. */
+export const cutOffAt = signal<number | undefined>(undefined);
+/** Counts actions, so that views ask again after each. */
+export const actionsDone = signal(0);
 /** Changes when the task stream has changed. */
 export const newestBar = signal(0);
 export const tasks = new TaskBars();
 
 /** How long a hidden page stays connected, in ms. */
 const hiddenMs = 60_000;
+/** After this many ms without an event or an answer, what the page shows counts as stale. */
+export const silenceMs = 5_000;
+/** A question that takes longer is asked again. */
+const questionMs = 30_000;
+
+let heardAt = Date.now();
 
 /** The server's clock minus the page's. The greatest sample is kept, since it had the least delay. */
 let offset = -Infinity;
@@ -37,17 +44,30 @@ export function endOf(place: number): { readonly end: number; readonly isLost: b
   const end = tasks.end[place] ?? 0;
   const node = tasks.rows.get(tasks.row[place] ?? 0)?.node;
   const lostAt = end === Infinity ? look.value?.nodes.find(({ id }) => id === node)?.lostAt : undefined;
-  return { end: Math.min(end, lostAt ?? serverNow()), isLost: lostAt !== undefined };
+  const knownUntil = lostAt ?? (end === Infinity && cutOffAt.value !== undefined ? look.value?.now : undefined);
+  return { end: Math.min(end, knownUntil ?? serverNow()), isLost: knownUntil !== undefined };
 }
 
 let source: EventSource | undefined;
 let hiding: ReturnType<typeof setTimeout> | undefined;
+let watchdog: ReturnType<typeof setTimeout> | undefined;
+
+/** Connects again unless an event comes within `ms`. A frozen server or a lost network causes no error. */
+function expectEvent(ms: number): void {
+  clearTimeout(watchdog);
+  watchdog = setTimeout(() => {
+    cutOffAt.value = heardAt;
+    connect();
+  }, ms);
+}
 
 function hear<T extends { readonly now: number }>(name: string, take: (value: T) => void): void {
   source?.addEventListener(name, ({ data }: MessageEvent<string>) => {
     const value = JSON.parse(data) as T;
     offset = Math.max(offset, value.now - performance.now());
-    connection.value = 'open';
+    heardAt = Date.now();
+    cutOffAt.value = undefined;
+    expectEvent(silenceMs);
     take(value);
   });
 }
@@ -55,10 +75,13 @@ function hear<T extends { readonly now: number }>(name: string, take: (value: T)
 export function connect(): void {
   source?.close();
   source = new EventSource('api/events');
+  // Longer after a failure, so that a slow server gets through.
+  expectEvent(cutOffAt.value === undefined ? silenceMs : 3 * silenceMs);
   source.addEventListener('error', () => {
-    connection.value = 'lost';
+    cutOffAt.value = heardAt;
     // Browsers give up after an answer that is no stream, as from a proxy whose server is gone.
-    if (source?.readyState === EventSource.CLOSED) setTimeout(connect, 2_000);
+    source?.close();
+    expectEvent(1_000);
   });
   source.addEventListener('again', connect);
   hear<Hello>('hello', (value) => {
@@ -80,20 +103,27 @@ document.addEventListener('visibilitychange', () => {
     hiding = setTimeout(() => {
       source?.close();
       source = undefined;
+      clearTimeout(watchdog);
+      cutOffAt.value = heardAt;
     }, hiddenMs);
   else if (source === undefined) connect();
 });
 
 /** Asks the server. @throws an error with what it has said */
-export function ask<T>(name: string, query: Readonly<Record<string, string>> = {}): Promise<T> {
+export function ask<T>(name: string, query: Readonly<Record<string, string>> = {}, over?: AbortSignal): Promise<T> {
   const filled = Object.entries(query).filter(([, value]) => value !== '');
-  return answerTo<T>(`api/${name}?${new URLSearchParams(filled).toString()}`);
+  const ends = [AbortSignal.timeout(questionMs), ...(over ? [over] : [])];
+  return answerTo<T>(`api/${name}?${new URLSearchParams(filled).toString()}`, { signal: AbortSignal.any(ends) });
 }
 
 /** Lets the server do something. Returns what has happened, in a sentence. */
 export async function act(name: string, fields: object): Promise<string> {
   const headers = { 'content-type': 'application/json' };
-  return (await answerTo<Done>(`api/${name}`, { method: 'POST', headers, body: JSON.stringify(fields) })).text;
+  try {
+    return (await answerTo<Done>(`api/${name}`, { method: 'POST', headers, body: JSON.stringify(fields) })).text;
+  } finally {
+    actionsDone.value += 1;
+  }
 }
 
 async function answerTo<T>(url: string, init?: RequestInit): Promise<T> {

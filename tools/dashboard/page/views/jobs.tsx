@@ -1,11 +1,11 @@
-import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { JobInfo, Listed } from '../../src/wire/answers.ts';
 import { count, many, time } from '../format.ts';
-import { give, mayAct } from '../parts/dialog.tsx';
+import { Action } from '../parts/dialog.tsx';
+import { Search } from '../parts/filters.tsx';
 import { Listing } from '../parts/listing.tsx';
 import type { Column } from '../parts/table.tsx';
-import { linkTo, place } from '../state/place.ts';
+import { filter, linkTo } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
 /** Descriptions of the protocol's job states. */
@@ -23,10 +23,9 @@ const stateWords: Readonly<Record<string, string>> = {
 
 /** The view that lists the current jobs of the cluster. */
 export function Jobs(): JSX.Element {
-  const { query } = place.value;
-  const search = useSignal(query.get('search') ?? '');
-  const coordinator = query.get('coordinator') ?? '';
-  const asked = useAnswer<Listed<JobInfo>>('jobs', { search: search.value, coordinator }, 1_000);
+  const search = filter('search');
+  const coordinator = filter('coordinator');
+  const asked = useAnswer<Listed<JobInfo>>('jobs', { search, coordinator }, 1_000);
   const list = asked.value?.list ?? [];
   const columns: Column<JobInfo>[] = [
     { name: 'Job', cell: ({ job }) => <strong>{job}</strong> },
@@ -44,7 +43,7 @@ export function Jobs(): JSX.Element {
     },
     { name: 'Rows', isNumber: true, isExtra: true, cell: ({ rows }) => (rows === 0 ? '' : count(rows)) },
     { name: 'Reference', isExtra: true, cell: ({ ref }) => <code>{ref}</code> },
-    ...(mayAct() ? [{ name: 'Action', cell: (job: JobInfo) => <Kill {...job} /> }] : []),
+    { name: 'Action', cell: (job) => <Kill {...job} /> },
   ];
   return (
     <Listing
@@ -54,17 +53,11 @@ export function Jobs(): JSX.Element {
       asked={asked}
       columns={columns}
       keyOf={({ node, ref }) => `${node} ${ref}`}
-      none={search.value === '' ? 'No job runs or waits.' : `No job under way fits “${search.value}”.`}
+      none={search === '' ? 'No job runs or waits.' : `No job under way fits “${search}”.`}
       tools={
         <>
-          <input
-            type="search"
-            placeholder="Job, service, reference, trace"
-            aria-label="Search jobs"
-            value={search.value}
-            onInput={(event) => (search.value = event.currentTarget.value)}
-          />
-          {mayAct() && coordinator !== '' && search.value === '' && list.length > 0 && (
+          <Search label="Search jobs" placeholder="Job, service, reference, trace" />
+          {coordinator !== '' && search === '' && asked.isCurrent && list.length > 0 && (
             <KillAll coordinator={coordinator} jobs={list} more={asked.value?.more ?? 0} />
           )}
         </>
@@ -80,17 +73,18 @@ export function Jobs(): JSX.Element {
 }
 
 function Kill({ ref, job, node, age }: JobInfo): JSX.Element {
-  const ask = (): void =>
-    give({
-      action: 'kill',
-      fields: { refs: [ref] },
-      title: `Kill ${job}?`,
-      effect: `It has run on ${node} for ${time(age)}. Its caller gets an error.`,
-      button: 'Kill the job',
-      hits: 1,
-      takesReason: true,
-    });
-  return <button onClick={ask}>Kill …</button>;
+  return (
+    <Action
+      label="Kill"
+      action="kill"
+      fields={{ refs: [ref] }}
+      title={`Kill ${job}?`}
+      effect={`It has run on ${node} for ${time(age)}. Its caller gets an error.`}
+      button="Kill the job"
+      hits={1}
+      takesReason
+    />
+  );
 }
 
 interface KillAllProps {
@@ -103,15 +97,16 @@ interface KillAllProps {
 function KillAll({ coordinator, jobs, more }: KillAllProps): JSX.Element {
   const all = jobs.length + more;
   const nodes = new Set(jobs.map(({ node }) => node)).size;
-  const ask = (): void =>
-    give({
-      action: 'kill',
-      fields: { coordinator },
-      title: `Kill all jobs of ${jobs[0]?.name ?? coordinator}?`,
-      effect: `This kills ${many(all, 'job')} on ${many(nodes, 'node')}. The service itself continues.`,
-      button: `Kill ${many(all, 'job')}`,
-      hits: all,
-      takesReason: true,
-    });
-  return <button onClick={ask}>Kill all …</button>;
+  return (
+    <Action
+      label="Kill all"
+      action="kill"
+      fields={{ coordinator }}
+      title={`Kill all jobs of ${jobs[0]?.name ?? coordinator}?`}
+      effect={`This kills ${many(all, 'job')} on ${many(nodes, 'node')}. The service itself continues.`}
+      button={`Kill ${many(all, 'job')}`}
+      hits={all}
+      takesReason
+    />
+  );
 }

@@ -3,7 +3,7 @@ import type { OperationAnswers } from '@muster/rexi';
 import type { OfNode } from '../../src/wire/answers.ts';
 import type { NodeSample } from '../../src/wire/events.ts';
 import { bytes, count, many, time } from '../format.ts';
-import { give, mayAct } from '../parts/dialog.tsx';
+import { Action, give, refusalOf } from '../parts/dialog.tsx';
 import { Sign } from '../parts/level.tsx';
 import { Missed, More } from '../parts/listing.tsx';
 import type { TableProps } from '../parts/table.tsx';
@@ -89,7 +89,7 @@ function Summary(node: NodeSample): JSX.Element {
           <Sign level={level} size={24} /> {id}
         </h1>
         <p class="hint">{trouble ?? `The node ${states[state]}.`}</p>
-        {mayAct() && state === 'up' && <Actions {...node} />}
+        <Actions {...node} />
       </header>
       <dl>
         {facts.map(([name, value]) =>
@@ -105,26 +105,10 @@ function Summary(node: NodeSample): JSX.Element {
   );
 }
 
-function Actions({ id, running }: NodeSample): JSX.Element {
+function Actions({ id, running, state }: NodeSample): JSX.Element {
   const nodes = [id];
-  const drain = (): void =>
-    give({
-      action: 'drain',
-      fields: { nodes },
-      title: `Drain ${id}?`,
-      effect: `It takes no new jobs. ${many(running, 'job')} may finish; then the node ends.`,
-      button: 'Drain the node',
-      hits: 1,
-    });
-  const reload = (): void =>
-    give({
-      action: 'reload',
-      fields: { nodes },
-      title: `Reload the jobs of ${id}?`,
-      effect: 'New jobs run the present files of the jobs module. Running ones finish with the old ones.',
-      button: 'Reload',
-      hits: 1,
-    });
+  const whyNot = state === 'up' ? undefined : `The node ${states[state]}.`;
+  const whyNoLevel = refusalOf('log-level') ?? whyNot;
   const log = (level: string): void =>
     give({
       action: 'log-level',
@@ -136,11 +120,34 @@ function Actions({ id, running }: NodeSample): JSX.Element {
     });
   return (
     <div class="tools">
-      <button onClick={drain}>Drain …</button>
-      <button onClick={reload}>Reload jobs …</button>
+      <Action
+        label="Drain"
+        action="drain"
+        fields={{ nodes }}
+        title={`Drain ${id}?`}
+        effect={`It takes no new jobs. ${many(running, 'job')} may finish; then the node ends.`}
+        button="Drain the node"
+        hits={1}
+        whyNot={whyNot}
+      />
+      <Action
+        label="Reload jobs"
+        action="reload"
+        fields={{ nodes }}
+        title={`Reload the jobs of ${id}?`}
+        effect="New jobs run the present files of the jobs module. Running ones finish with the old ones."
+        button="Reload"
+        hits={1}
+        whyNot={whyNot}
+      />
       <label>
         <span class="away">Log level</span>
-        <select value="" onChange={(event) => log(event.currentTarget.value)}>
+        <select
+          value=""
+          disabled={whyNoLevel !== undefined}
+          title={whyNoLevel}
+          onChange={(event) => log(event.currentTarget.value)}
+        >
           <option value="" disabled>
             Log level …
           </option>

@@ -3,17 +3,16 @@
 import type { JSX } from 'preact';
 import type { Listed, SeenJob } from '../../src/wire/answers.ts';
 import { time } from '../format.ts';
-import { give, mayAct } from '../parts/dialog.tsx';
+import { give, refusalOf } from '../parts/dialog.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { Table, type Column } from '../parts/table.tsx';
 import { linkTo } from '../state/place.ts';
-import { hello } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
 const states = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'];
 
 /** Whether the visitor may change queues. Only a service can send commands to a queue. */
-export const mayChange = (): boolean => mayAct() && hello.value?.isInService === true;
+export const mayChange = (): boolean => refusalOf('queue') === undefined;
 
 /** The newest jobs of a state, or one job with its attempts, progress and log. */
 export function QueuedJobs({ queue, query }: { readonly queue: string; readonly query: URLSearchParams }): JSX.Element {

@@ -1,10 +1,10 @@
-import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { PartFacts } from '@muster/rexi';
 import type { OfNode } from '../../src/wire/answers.ts';
 import { Frame } from '../parts/frame.tsx';
 import { Missed } from '../parts/listing.tsx';
 import { PartTree } from '../parts/part-tree.tsx';
+import { filter, setFilters } from '../state/place.ts';
 import { look } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
@@ -12,12 +12,11 @@ import { useAnswer } from '../state/use-answer.ts';
 export function Tree(): JSX.Element {
   const all = look.value?.nodes ?? [];
   const nodes = all.map(({ id }) => id);
-  const chosen = useSignal<string | undefined>(undefined);
-  const node = chosen.value ?? all.find(({ state }) => state === 'up')?.id ?? nodes[0];
+  const node = filter('node') || (all.find(({ state }) => state === 'up')?.id ?? nodes[0]);
   const choice = (
     <label>
       Node{' '}
-      <select value={node} onChange={(event) => (chosen.value = event.currentTarget.value)}>
+      <select value={node} onChange={(event) => setFilters({ node: event.currentTarget.value })}>
         {nodes.map((id) => (
           <option key={id}>{id}</option>
         ))}

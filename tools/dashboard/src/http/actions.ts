@@ -8,13 +8,21 @@ import { logLevels } from '@muster/rexi';
 import type { ServiceCluster } from '../service/cluster.ts';
 import type { Actions } from '../source.ts';
 import type { Done } from '../wire/answers.ts';
+import { isOfNodes, type NodeAction, type Refusals } from '../wire/actions.ts';
 import type { Visitor } from './exchange.ts';
 
-type Fields = Readonly<Record<string, unknown>>;
-type Action = (operator: Actions, fields: Fields, by: string, cluster?: ServiceCluster) => Promise<string>;
+export type Fields = Readonly<Record<string, unknown>>;
 
-/** The actions of an operator in the page. Each returns a sentence about its result. */
-const actions: Readonly<Record<string, Action>> = {
+/** `by` names the visitor, for logs. Returns a sentence about the result. */
+type Action<Handle> = (handle: Handle, fields: Fields, by: string) => Promise<string>;
+
+/** The handles through which a dashboard acts. */
+export interface Handles {
+  readonly operator: Actions | undefined;
+  readonly cluster: ServiceCluster | undefined;
+}
+
+const ofNodes: Readonly<Record<NodeAction, Action<Actions>>> = {
   async kill(operator, { refs, coordinator, why }, by) {
     const reason = [typeof why === 'string' ? why.slice(0, 500) : '', by].filter(Boolean).join(' ');
     const which = typeof coordinator === 'string' ? { coordinator } : { refs: texts('refs', refs) };
@@ -39,8 +47,11 @@ const actions: Readonly<Record<string, Action>> = {
     const { answers, failures } = await operator.logLevel(level as LogLevel, { only: texts('nodes', nodes) });
     return sentence([`${many(answers.length, 'node')} log from ${String(level)}`], failures);
   },
-  async queue(_, { queue: name, op, id }, __, cluster) {
-    if (typeof name !== 'string' || cluster === undefined || !queuesAt(cluster.nodes()).includes(name))
+};
+
+const ofService: Readonly<Record<string, Action<ServiceCluster>>> = {
+  async queue(cluster, { queue: name, op, id }) {
+    if (typeof name !== 'string' || !queuesAt(cluster.nodes()).includes(name))
       throw new WrongAction(
         `queue must be the name of a queue that this service reaches; got ${JSON.stringify(name)}.`,
       );
@@ -59,18 +70,30 @@ const actions: Readonly<Record<string, Action>> = {
 /** Thrown if the page sends an action with invalid fields. */
 export class WrongAction extends Error {}
 
-/** Performs an action. Undefined: there is no such action. @throws WrongAction */
-export function act(
+/** Why a visitor cannot act. The page shows that at its buttons, and the server answers with it. */
+export function refusalsOf({ role }: Visitor, { operator, cluster }: Handles): Refusals {
+  if (role !== 'operator') {
+    const more = operator === undefined && cluster === undefined ? ' Start muster dashboard with --operator-key.' : '';
+    const why = `This page is read-only for you: only an operator can do this.${more}`;
+    return { nodes: why, service: why };
+  }
+  const noOperator = "This needs an operator's key: pass the option operator, or --operator-key to muster dashboard.";
+  const noCluster =
+    'Only a dashboard in a service can do this: dashboard({ cluster, may }). Or use the muster command.';
+  return { nodes: operator ? undefined : noOperator, service: cluster ? undefined : noCluster };
+}
+
+/** Performs an action. Undefined: there is no such action, or no handle for it. @throws WrongAction */
+export async function act(
   name: string,
-  operator: Actions,
+  { operator, cluster }: Handles,
   body: string,
   { name: person }: Visitor,
-  cluster: ServiceCluster | undefined,
-): Promise<Done> | undefined {
-  const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
-  if (action === undefined) return undefined;
+): Promise<Done | undefined> {
   const by = person === undefined ? '' : `(${person}, in the dashboard)`;
-  return action(operator, fieldsOf(body), by, cluster).then((text) => ({ text }));
+  if (isOfNodes(name)) return operator && { text: await ofNodes[name](operator, fieldsOf(body), by) };
+  const action = Object.hasOwn(ofService, name) ? ofService[name] : undefined;
+  return action && cluster && { text: await action(cluster, fieldsOf(body), by) };
 }
 
 function fieldsOf(body: string): Fields {

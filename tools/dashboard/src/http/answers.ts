@@ -1,4 +1,4 @@
-/** Answers the page's data requests, besides the event stream. Each answer is cached for a second and shared by all pages. */
+/** Answers the page's data requests, besides the event stream. Each answer is cached for a second and shared by all pages that may see the same. */
 import { objectServers } from '../service/object-servers.ts';
 import { pipelinesOf } from '../service/pipelines.ts';
 import type { QueueHistory } from '../service/queues.ts';
@@ -9,6 +9,7 @@ import type { Requests } from '../service/requests.ts';
 import type { Source } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Listed } from '../wire/answers.ts';
+import type { Visitor } from './exchange.ts';
 import { actors, errors, failure, jobs, maxShown, objects, ofNode, only, parts, streams } from './node-answers.ts';
 import type { TaskStream } from '../watch/task-stream.ts';
 
@@ -21,6 +22,8 @@ export interface AnswersOptions {
   readonly now: () => number;
   /** Redacts the message of a failure for display. */
   readonly format: (message: string) => string;
+  /** Whether the answer may have arguments, results, progress and log lines. As an option: also for observers. */
+  readonly showJobData: boolean;
 }
 
 type Query = URLSearchParams;
@@ -75,18 +78,24 @@ export class PageAnswers {
   }
 
   /** Undefined: there is no such request. */
-  ask(name: string, query: Query): Promise<unknown> | undefined {
+  ask(name: string, query: Query, { role }: Visitor): Promise<unknown> | undefined {
     const answer = Object.hasOwn(answers, name) ? answers[name] : undefined;
     if (answer === undefined) return undefined;
     const now = this.#options.now();
     for (const [key, { at }] of this.#known) if (now - at >= freshMs) this.#known.delete(key);
-    const key = `${name}?${String(query)}`;
+    const showJobData = this.#options.showJobData || role === 'operator';
+    const key = `${showJobData} ${name}?${String(query)}`;
     const known = this.#known.get(key);
     if (known !== undefined) return known.value;
     // An answer that fails at once is a failed answer too.
-    const value = new Promise((resolve) => resolve(answer(this.#options, query)));
+    const value = new Promise((resolve) => resolve(answer({ ...this.#options, showJobData }, query)));
     this.#known.set(key, { at: now, value });
     return value;
+  }
+
+  /** Empties the cache, so that the page shows what an action has changed. */
+  forget(): void {
+    this.#known.clear();
   }
 }
 

@@ -1,9 +1,8 @@
 import { ClusterError, messageOf, type Clock } from '@muster/base';
-import type { ServiceCluster } from '../service/cluster.ts';
-import type { Actions } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
+import { isOfNodes } from '../wire/actions.ts';
 import type { Hello } from '../wire/events.ts';
-import { act, WrongAction } from './actions.ts';
+import { act, refusalsOf, WrongAction, type Handles } from './actions.ts';
 import type { PageAnswers } from './answers.ts';
 import type { EventsOptions } from './events.ts';
 import { eventsOf } from './events.ts';
@@ -12,11 +11,9 @@ import { json, reply, text } from './exchange.ts';
 import { foreignReason } from './same-origin.ts';
 import { fileReply, pageReply } from './site.ts';
 
-export interface RouterOptions {
+export interface RouterOptions extends Handles {
   readonly watcher: Watcher;
   readonly answers: PageAnswers;
-  readonly operator: Actions | undefined;
-  readonly cluster: ServiceCluster | undefined;
   readonly publicUrl: string | undefined;
   readonly clock: Clock;
   /** The data that each page gets first. */
@@ -38,7 +35,7 @@ export class Router {
     if (request.method === 'POST') return this.#act(request, api, visitor);
     if (request.method !== 'GET') return text(405, 'Questions are asked with GET, actions with POST.');
     if (api === 'events') return this.#events(request, visitor, mayStay);
-    const answer = this.#options.answers.ask(api, query);
+    const answer = this.#options.answers.ask(api, query, visitor);
     if (answer === undefined) return text(404, `There is no question "${api}".`);
     try {
       return json(await answer);
@@ -59,10 +56,10 @@ export class Router {
     return text(404, 'There is no such page.');
   }
 
-  #events({ signal }: PageRequest, { role, name }: Visitor, mayStay: EventsOptions['mayStay']): Reply {
-    const { watcher, clock, about, operator } = this.#options;
+  #events({ signal }: PageRequest, visitor: Visitor, mayStay: EventsOptions['mayStay']): Reply {
+    const { watcher, clock, about } = this.#options;
     const now = Math.round(clock.now());
-    const hello: Hello = { ...about, now, name, role: operator === undefined ? 'observer' : role };
+    const hello: Hello = { ...about, now, ...visitor, refusals: refusalsOf(visitor, this.#options) };
     const body = eventsOf({ watcher, clock, hello, signal, mayStay });
     return reply(200, 'text/event-stream; charset=utf-8', body, {
       'cache-control': 'no-cache, no-transform',
@@ -72,15 +69,18 @@ export class Router {
   }
 
   async #act(request: PageRequest, name: string, visitor: Visitor): Promise<Reply> {
-    const { operator, cluster, publicUrl } = this.#options;
+    const { answers, publicUrl } = this.#options;
     const foreign = foreignReason(request, publicUrl);
     if (foreign !== undefined) return text(403, foreign);
-    if (visitor.role !== 'operator' || operator === undefined) return text(403, 'This page is read-only for you.');
+    const refusal = refusalsOf(visitor, this.#options)[isOfNodes(name) ? 'nodes' : 'service'];
+    if (refusal !== undefined) return text(403, refusal);
     try {
-      const done = act(name, operator, await request.body(), visitor, cluster);
-      return done === undefined ? text(404, `There is no action "${name}".`) : json(await done);
+      const done = await act(name, this.#options, await request.body(), visitor);
+      return done === undefined ? text(404, `There is no action "${name}".`) : json(done);
     } catch (error) {
       return failure(error);
+    } finally {
+      answers.forget();
     }
   }
 }

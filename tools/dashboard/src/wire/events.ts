@@ -3,6 +3,8 @@
  * present value is in each message, so that nothing depends on the browser's clock.
  */
 
+import type { Refusals } from './actions.ts';
+
 /** How well something is: `note` needs no action, `warn` needs some soon, `bad` at once. */
 export type Level = 'good' | 'note' | 'warn' | 'bad';
 
@@ -98,6 +100,7 @@ export interface Hello {
   readonly server: string;
   readonly now: number;
   readonly role: 'observer' | 'operator';
+  readonly refusals: Refusals;
   /** Whether the page belongs to a service, and shows what only that knows. */
   readonly isInService: boolean;
   /** The address of Grafana, with a slash at its end. */
