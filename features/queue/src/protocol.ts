@@ -296,8 +296,8 @@ export type Question =
       readonly name: string;
       readonly spec: ScheduleSpec | undefined;
     }
-  /** `isInquiry`: the caller does not wait for the others. */
-  | { readonly op: 'finished'; readonly ids: readonly string[]; readonly isInquiry?: true }
+  /** `isInquiry`: the caller does not wait for the others. `ms`: how long the answer may wait while all are open, which 0.6 ignores. */
+  | { readonly op: 'finished'; readonly ids: readonly string[]; readonly isInquiry?: true; readonly ms?: number }
   | EventsQuestion
   /** `failedAt`: only if the job's `endedAt` is still this one. */
   | { readonly op: 'retry'; readonly jobs: readonly (readonly [id: string, failedAt: number])[] }

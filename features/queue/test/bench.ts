@@ -123,6 +123,7 @@ export class Bench {
     if (handler === 'value' && this.hasLostValues) return { refused: 'lost', detail: 'key' };
     const { id, of, op } = message as { id: string; of: string; op: string };
     if (this.isOld && ['add', 'wait', 'release'].includes(op)) return { refused: 'unsupported', detail: op };
+    if (this.isOld && op === 'finished') delete (message as { ms?: number }).ms;
     const job = this.table.find(id);
     const answer = await (handler === 'value'
       ? valueOf((of === 'args' ? job!.args : job!.history!.result) as string)

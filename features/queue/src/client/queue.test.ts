@@ -214,6 +214,38 @@ it.each(sources)('The events of a queue have each change, and the ends around a 
     expect((await events.next()).value).toMatchObject({ id, error: { message: 'broken' } });
 });
 
+describe('Waits that begin together', () => {
+  it('share their messages, and none waits for the job of another', async () => {
+    const bench = new Bench();
+    const runner = bench.runner();
+    const added = await bench.soon(Promise.all([0, 1, 2].map((n) => bench.queue.add('a', n))));
+    const starts = await runner.take();
+    const results: unknown[] = [];
+    for (const job of added) void job.result().then((result) => results.push(result));
+    await bench.clock.settle();
+    expect(bench.sent).toEqual(['add', 'ask']);
+    await runner.end(starts[1]!, done('second'));
+    await bench.clock.settle();
+    expect(results).toEqual(['second']);
+    expect(bench.sent).toEqual(['add', 'ask', 'ask']);
+    await bench.clock.pass(12_000);
+    for (const at of [2, 0]) await runner.end(starts[at]!, done(at));
+    await bench.clock.settle();
+    expect(results).toEqual(['second', 2, 0]);
+  });
+
+  it('ask one by one if the queue is of 0.6, which answers them at once', async () => {
+    const bench = new Bench();
+    const added = await bench.soon(Promise.all([0, 1].map((n) => bench.queue.add('a', n))));
+    bench.isOld = true;
+    const results = Promise.all(added.map((job) => job.result()));
+    await bench.clock.pass(1_000);
+    expect(bench.sent).toEqual(['add', 'ask', 'watch', 'watch']);
+    await bench.runner().workOff();
+    expect(await results).toHaveLength(2);
+  });
+});
+
 describe('Many waits for results', () => {
   async function crowded() {
     const bench = new Bench();

@@ -55,6 +55,7 @@ import { packArgs } from '../values.ts';
 import type { Bounds, Link } from './link.ts';
 import type { Kin } from './parent.ts';
 import { Sender } from './sender.ts';
+import { SharedPolls } from './shared-polls.ts';
 import { notFound, Waits } from './waits.ts';
 
 /** Options of `cluster.queue`. */
@@ -164,7 +165,7 @@ const listRules: Rules<ListOptions> = { ...filterRules, limit: orInfinity(anInte
 const removable = oneOf('waiting', 'delayed', 'completed', 'failed', 'cancelled');
 
 /**
- * Up to `maxPolls` waits get their own poll, which answers one round trip sooner. So does a short wait, which must not
+ * Up to `maxPolls` waits ask for their own jobs, which answers one round trip sooner. So does a short wait, which must not
  * time out before it has asked.
  */
 const [maxPolls, shortWaitMs] = [64, 1_000];
@@ -179,6 +180,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   readonly #link: Link;
   readonly #sender: Sender;
   readonly #waits: Waits;
+  readonly #sharedPolls: SharedPolls;
   #polls = 0;
   readonly #schema: string | undefined;
   readonly #parent: Kin | undefined;
@@ -191,6 +193,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     this.#link = link;
     this.#sender = new Sender(link);
     this.#waits = new Waits(link);
+    this.#sharedPolls = new SharedPolls(link);
     const plain = Object.freeze({});
     this.jobs = new Proxy(plain, {
       get: (_, job) =>
@@ -461,6 +464,8 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
       this.#polls >= maxPolls && timeout > shortWaitMs ? await this.#waits.finished(id, timeout, signal) : undefined;
     this.#polls += 1;
     try {
+      // A wait that can be given up must take its message with it.
+      if (signal === undefined && timeout === Infinity) packed ??= await this.#sharedPolls.finished(id);
       while (packed?.endedAt === undefined) packed = await next();
       return packed;
     } finally {

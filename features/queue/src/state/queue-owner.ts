@@ -1,6 +1,6 @@
 // Dispatches the messages of a queue's actor. Each change runs through `#change`: `Core` or `Runners` decides, then
 // `#settle` starts jobs, records the facts, and answers parked calls. Three kinds of calls are parked: polls of
-// runners, watchers of one job, and readers of events. A timer expires leases and parked calls.
+// runners, watchers of jobs, and readers of events. A timer expires leases and parked calls.
 import { onAbort, type Entropy, type Timer } from '@muster/base';
 import { QueueError } from '../errors.ts';
 import { callerUrgency } from '../protocol.ts';
@@ -10,6 +10,7 @@ import type {
   Ended,
   EventsPage,
   EventsQuestion,
+  FinishedAnswer,
   NewJob,
   PackedInfo,
   Question,
@@ -22,7 +23,7 @@ import type {
 import { Core } from './core.ts';
 import type { Fact } from './facts.ts';
 import { Feed } from './feed.ts';
-import { isDelayed, waitsSince, type Job } from './job.ts';
+import { isDelayed, waitsSince } from './job.ts';
 import { Runners, type WorkRequest, type Now } from './runners.ts';
 import type { Settings } from './settings.ts';
 import type { Table } from './table.ts';
@@ -58,7 +59,8 @@ interface Parked<Answer> {
 
 type Poll = Parked<WorkAnswer> & { readonly request: WorkRequest };
 type Reader = Parked<EventsPage> & { question: EventsQuestion };
-type Watcher = Parked<PackedInfo | undefined> & WatchMessage;
+/** It waits until one of its jobs has finished, or has another version than `after`. */
+type Watcher = Parked<Now> & Pick<WatchMessage, 'after'> & { readonly ids: readonly string[] };
 
 /** How often the queue checks leases, old jobs and parked messages. */
 const tickMs = 100;
@@ -173,6 +175,10 @@ export class QueueOwner {
   ask(question: Question, signal?: AbortSignal): unknown {
     if (question.op === 'events') return this.#events(question, signal);
     const core = this.#core;
+    if (question.op === 'finished' && question.ms !== undefined) {
+      const answer = ({ wall }: Now): FinishedAnswer => finishedOf(core.table, question, wall);
+      return this.#watch({ ids: question.ids, ms: question.ms }, answer, signal);
+    }
     return this.#change((now) => {
       switch (question.op) {
         case 'add':
@@ -316,29 +322,41 @@ export class QueueOwner {
     poll?.resolve({ ...this.#runners.answerOf(poll.request), kill: [] });
   }
 
-  watch(message: WatchMessage, signal?: AbortSignal): Promise<PackedInfo | undefined> {
+  watch({ id, after, ms }: WatchMessage, signal?: AbortSignal): Promise<PackedInfo | undefined> {
+    return this.#watch({ ids: [id], after, ms }, (now) => this.#infoOf(id, now), signal);
+  }
+
+  #watch<Answer>(
+    { ids, after, ms }: Omit<WatchMessage, 'id'> & Pick<Watcher, 'ids'>,
+    answer: (now: Now) => Answer,
+    signal: AbortSignal | undefined,
+  ): Promise<Answer> {
     const now = this.#port.now();
-    if (message.ms <= 0 || this.#isOver(message, now)) return Promise.resolve(this.#infoOf(message.id, now));
-    const job = this.#core.table.open.get(message.id) as Job;
+    const job = this.#core.table.open.get(ids[0] ?? '');
+    if (job === undefined || ms <= 0 || ids.some((id) => this.#isOver(id, after, now)))
+      return Promise.resolve(answer(now));
     // No fact says that a job has come due.
-    const dueMs = message.after !== undefined && isDelayed(job, now.wall) ? job.runAt - now.wall : Infinity;
+    const dueMs = after !== undefined && isDelayed(job, now.wall) ? job.runAt - now.wall : Infinity;
+    const until = now.monotonic + Math.min(ms, watchMs, dueMs);
     return parked(signal, (resolve) => {
-      const watcher: Watcher = { ...message, resolve, until: now.monotonic + Math.min(message.ms, watchMs, dueMs) };
-      this.#watchers.set(message.id, (this.#watchers.get(message.id) ?? new Set()).add(watcher));
+      const watcher: Watcher = { ids, after, until, resolve: (at) => resolve(answer(at)) };
+      for (const id of ids) this.#watchers.set(id, (this.#watchers.get(id) ?? new Set()).add(watcher));
       return () => this.#release(watcher, this.#port.now());
     });
   }
 
-  #isOver({ id, after }: WatchMessage, { wall }: Now): boolean {
+  #isOver(id: string, after: string | undefined, { wall }: Now): boolean {
     const job = this.#core.table.open.get(id);
     return job === undefined || (after !== undefined && versionOf(job, wall) !== after);
   }
 
   #release(watcher: Watcher, now: Now): void {
-    const others = this.#watchers.get(watcher.id);
-    others?.delete(watcher);
-    if (others?.size === 0) this.#watchers.delete(watcher.id);
-    watcher.resolve(this.#infoOf(watcher.id, now));
+    for (const id of watcher.ids) {
+      const others = this.#watchers.get(id);
+      others?.delete(watcher);
+      if (others?.size === 0) this.#watchers.delete(id);
+    }
+    watcher.resolve(now);
   }
 
   #infoOf(id: string, { wall }: Now): PackedInfo | undefined {
@@ -373,7 +391,8 @@ export class QueueOwner {
       resolve({ ...runners.answerOf(request), ...(parents.length > 0 && { parents }) });
     }
     for (const id of this.#changed)
-      for (const watcher of this.#watchers.get(id) ?? []) if (this.#isOver(watcher, now)) this.#release(watcher, now);
+      for (const watcher of this.#watchers.get(id) ?? [])
+        if (this.#isOver(id, watcher.after, now)) this.#release(watcher, now);
     this.#changed.clear();
     for (const reader of this.#readers) this.#serveReader(reader, now);
     if (now.monotonic > this.#feedUntil) this.#feed = undefined;
