@@ -40,7 +40,7 @@ export class Checkpoint {
     if (copy === undefined) this.isWhole &&= sortOf(object) !== 'opaque';
     else {
       this.#objects.push(object);
-      this.#copies.push(copy);
+      this.#copies.push(withStrayKeys(copy, object));
       this.#prototypes.push(Reflect.getPrototypeOf(object));
     }
   }
@@ -65,9 +65,13 @@ export class Checkpoint {
   }
 }
 
+/** A state that is stored through `snapshot` or events may have them. */
+function withStrayKeys(target: object, source: object): object {
+  for (const key of strayKeysOf(source)) Reflect.set(target, key, Reflect.get(source, key));
+  return target;
+}
+
 function copyOf(object: object): object | undefined {
-  // A state with `snapshot` may have them, and `restore` would delete them.
-  if (strayKeysOf(object).length > 0) return undefined;
   switch (sortOf(object)) {
     case 'record':
     case 'instance':
@@ -110,12 +114,12 @@ function sizeOf(object: object): number {
 }
 
 function restore(object: object, copy: object): void {
-  if (isSame(object, copy)) return;
+  if (isSame(object, copy) && strayKeysOf(copy).length === 0) return;
   const sort = sortOf(object);
   for (const key of strayKeysOf(object, sort)) Reflect.deleteProperty(object, key);
   if (sort === 'date') (object as Date).setTime((copy as Date).getTime());
   else if (sort === 'bytes') (copy as Buffer).copy(bytesOf(object));
-  else refill(object, entriesOf(copy));
+  else refill(withStrayKeys(object, copy), entriesOf(copy));
 }
 
 function isSame(object: object, copy: object): boolean {
@@ -123,8 +127,8 @@ function isSame(object: object, copy: object): boolean {
   if (sort === 'date') return Object.is((object as Date).getTime(), (copy as Date).getTime());
   if (sort === 'bytes') return bytesOf(object).equals(copy as Buffer);
   if (sort === 'record' || sort === 'instance') return hasSameFields(object as Fields, copy as Fields);
-  if (sort === 'list') return isSameList(object as unknown[], copy as unknown[]);
   if (strayKeysOf(object, sort).length > 0) return false;
+  if (sort === 'list') return isSameList(object as unknown[], copy as unknown[]);
   const keysOf = (map: object): unknown[] => (sort === 'map' ? [...Map.prototype.keys.call(map)] : []);
   return isSameList(keysOf(object), keysOf(copy)) && isSameList([...childrenOf(object)], [...childrenOf(copy)]);
 }

@@ -1,5 +1,6 @@
 /** Classifies the objects in an actor's state, and reads and replaces their contents. */
 import { EventEmitter } from 'node:events';
+import { inspect } from 'node:util';
 import { isObjectRef } from '@muster/store';
 import { isObject } from './state-fingerprint.ts';
 
@@ -47,9 +48,22 @@ function classesOf(prototype: object): unknown[] {
     : [Object.hasOwn(prototype, 'constructor') ? prototype.constructor : '', ...classesOf(parent)];
 }
 
-/** The properties that were set on a Map or Set, as by `map[key] = value`. No stored form has them. */
+/** The properties that were set on a Map, Set or array, as by `map[key] = value`. No stored form has them. */
 export function strayKeysOf(object: object, sort: Sort = sortOf(object)): readonly string[] {
+  if (sort === 'list') return namedKeysOf(object as unknown[]);
   return sort === 'map' || sort === 'set' ? Object.keys(object) : none;
+}
+
+/** `Object.keys` makes a string of each index. From this length on, that costs more than `inspect`, which skips them. */
+const longList = 100;
+const withoutElements = { maxArrayLength: 0, depth: 0, showHidden: false, customInspect: false, colors: false };
+
+function namedKeysOf(list: readonly unknown[]): readonly string[] {
+  if (list.length >= longList && inspect(list, withoutElements) === `[ ... ${list.length} more items ]`) return none;
+  const keys = Object.keys(list);
+  // The indexes come first.
+  const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key && Number(key) < list.length;
+  return keys.slice(keys.findLastIndex(isIndex) + 1);
 }
 
 const none: readonly never[] = [];

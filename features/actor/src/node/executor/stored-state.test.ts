@@ -148,3 +148,24 @@ it.each([
   expect(() => stored.changeOf(state)).toThrow(message);
   expect([stored.undo(state), stored.changeOf(state)]).toEqual([true, undefined]);
 });
+
+it.each([0, 3, 5_000])('A named property of an array of %i elements is refused, and undone in place', (length) => {
+  const stored = new StoredState(codec, options);
+  const state = { list: Array.from({ length }, (_, at) => at) };
+  stored.begin(state);
+  for (const key of ['total', '-1', '1.5', '01', '4294967295']) {
+    Reflect.set(state.list, key, 3);
+    expect(() => stored.changeOf(state)).toThrow(`state.list.${key} cannot be saved`);
+    expect([stored.undo(state), stored.changeOf(state)]).toEqual([true, undefined]);
+  }
+  state.list[length + 5] = 1;
+  expect(stored.changeOf(state)).toBeDefined();
+});
+
+it('An array that `snapshot` takes apart may have named properties, and an undo restores them', () => {
+  const state = { list: Object.assign([1, 2], { total: 3 }) };
+  const stored = new StoredState(codec, { ...options, snapshot: () => [[...state.list], state.list.total] });
+  stored.begin(state);
+  state.list.total += state.list.push(3);
+  expect([stored.undo(state), [...state.list], state.list.total]).toEqual([true, [1, 2], 3]);
+});

@@ -11,7 +11,6 @@ import type { ActorOptions } from '../define/actor.ts';
 import { addedNaN, fieldWithoutFirstValue, lackedField } from './added-field.ts';
 import { Checkpoint } from './checkpoint.ts';
 import { survey } from './shared-objects.ts';
-import { pathTo, strayKeysOf } from './state-objects.ts';
 import { packWithRefs, passingRef } from './storing-codec.ts';
 
 const nothing: Buffer = Buffer.alloc(0);
@@ -143,8 +142,7 @@ export class StoredState {
     const value = snapshot === undefined ? state : snapshot(state);
     const plain = this.#codec.large().packPlain(value);
     const { packed, passing } = plain ? { packed: plain, passing: [] } : packWithRefs(this.#codec, value, 'state');
-    const { links, objects, stray } = survey(value);
-    if (stray !== undefined) throw strayKey(value, stray);
+    const { links, objects } = survey(value);
     const whole = withLinks(withVersion(packed, version), links);
     // The codec may return a part of a buffer that it shares.
     const bytes = Buffer.from(whole);
@@ -157,10 +155,4 @@ export class StoredState {
   #checkpoint(state: unknown, { value, objects, bytes }: Packed): Checkpoint {
     return value === state ? new Checkpoint(objects) : Checkpoint.of(state, minValues + valuesPerByte * bytes.length);
   }
-}
-
-function strayKey(state: unknown, collection: object): ClusterError {
-  const path = `${pathTo(state, 'state', (object) => object === collection)}.${strayKeysOf(collection)[0]}`;
-  const text = `${path} cannot be saved: it is a property of a Map or Set, not an entry. Use set() or add().`;
-  return new ClusterError('not_serializable', text, { detail: path });
 }
