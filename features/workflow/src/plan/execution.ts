@@ -67,6 +67,8 @@ export class Execution {
   readonly #options: ExecutionOptions;
   /** In the order of registration. */
   #ready: Step[];
+  /** The number of steps that were not done at the beginning. */
+  readonly #open: number;
   #active: number = 0;
   #commits: number = 0;
   #failed: string[] = [];
@@ -92,6 +94,7 @@ export class Execution {
       step.missing = open.size;
       for (const other of open) other.next.push(step);
     }
+    this.#open = steps.filter(({ does }) => does !== 'keep').length;
     this.#ready = [...this.#steps.values()].filter(({ state, missing }) => state === 'waiting' && missing === 0);
   }
 
@@ -101,6 +104,11 @@ export class Execution {
 
   get mayStart(): boolean {
     return this.#command === 'go' && (this.#failed.length === 0 || !this.#options.stopOnError);
+  }
+
+  /** Whether all steps but one are done. */
+  get isLast(): boolean {
+    return this.#open - this.#commits === 1;
   }
 
   stateOf(name: string): StepState {

@@ -37,11 +37,12 @@ import type { Facts, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
-import { jobsEndAfter, thisProcess, waiting } from './presence.ts';
+import { jobsEndAfter, newRunId, thisProcess, waiting } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
-import type { ListedRun, Command, ResourceOptions, Resources, RunEvent } from './records.ts';
+import type { ListedRun, Command, ResourceOptions, Resources } from './records.ts';
+import type { Opening } from './runs.ts';
 
 export interface EngineOptions extends RunOptions {
   /** The command line with which `muster runs resume` continues the run. Default: none. */
@@ -88,6 +89,8 @@ const listMs = 2_000;
  * by then.
  */
 const jobListMs = 15_000;
+/** Milliseconds for which the cancel of a run that is opening waits for its owner. */
+const withdrawMs = 1_000;
 
 /** Holds the commands for an execution until it has a runner. */
 interface Commands {
@@ -103,11 +106,10 @@ interface HostJob {
 
 type Survey = Planning & Described & { readonly changes: Changes };
 
-/** The beginning of a new run. */
-interface Opening {
+/** The beginning of a new run, and what its plan is made from. */
+interface Prepared {
   readonly survey: Survey;
-  readonly listed: ListedRun;
-  readonly event: RunEvent;
+  readonly opening: Opening;
 }
 
 /**
@@ -272,10 +274,13 @@ export class Engine extends Run {
     this.#isRunning = true;
     const commands: Commands = { early: [], cancel: new AbortController() };
     const start = async (handle: RunHandle, accept: () => void): Promise<RunResult> => {
+      let prepared: Prepared | undefined;
       try {
-        return await this.#execute(options, handle, commands, accept);
+        prepared = await this.#prepare(options, commands.cancel.signal);
+        return await this.#execute(options, prepared, handle, commands, accept);
       } catch (error) {
         if (commands.runner !== undefined || !commands.cancel.signal.aborted) throw error;
+        if (prepared !== undefined) await this.#withdraw(prepared.opening);
         return { status: 'cancelled', failed: [] };
       } finally {
         this.#isRunning = false;
@@ -286,6 +291,7 @@ export class Engine extends Run {
 
   async #execute(
     options: ExecuteOptions,
+    prepared: Prepared | undefined,
     handle: RunHandle,
     commands: Commands,
     accept: () => void,
@@ -294,17 +300,16 @@ export class Engine extends Run {
     const { signal } = commands.cancel;
     const common = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
     if (options.backTo !== undefined) await this.#checkKnown();
-    const opening = await this.#opening(options, signal);
     const lost = new AbortController();
     const { owner, taken } = await Ownership.take({
       ...{ ...common, isForced: takeOver && !isDryRun, signal },
-      opening: opening?.event,
+      opening: prepared?.opening,
       onCommand: (command) => pass(command, commands),
       onWait: (message) => tell(handle, message),
       onLoss: (error) => (lost.abort(error), commands.runner?.abandon(error)),
     });
     try {
-      const opened = taken.isOpened === true ? opening : undefined;
+      const opened = taken.isOpened === true ? prepared : undefined;
       const survey = opened?.survey ?? (await this.#survey(taken, signal));
       const plan = await this.#plan(survey, options, signal);
       const runner = new WorkflowRunner({
@@ -334,14 +339,13 @@ export class Engine extends Run {
       // Going back comes no nearer to an earlier pause.
       const isBack = options.backTo !== undefined && !isDryRun;
       const ahead = isBack ? await this.#pauseAhead(taken) : options.pauseBefore;
-      if (opened === undefined) signal.throwIfAborted();
-      else if (signal.aborted) runner.command({ is: 'cancel' });
+      signal.throwIfAborted();
       // The owner would still take its messages, but would give the run to the next process that asks.
       lost.signal.throwIfAborted();
       if (options.changed === undefined) tellOfKept(handle, plan, survey.changes);
       commands.runner = runner;
       for (const command of commands.early) runner.command(command);
-      const running = opened?.listed ?? this.#entry('running', ahead);
+      const running = opened?.opening.event.listed ?? this.#entry('running', ahead);
       await runner.begin(running);
       if (!isDryRun && jobsEndAfter(taken) > 0) tell(handle, waiting(jobsEndAfter(taken)));
       const listed = (isDryRun ? Promise.resolve() : this.#list(running)).then(accept);
@@ -363,13 +367,26 @@ export class Engine extends Run {
    * Prepares the execution as if the run were new, so that its owner can record the beginning together with the lock.
    * Undefined: the options need the run's record, or this process has described nothing yet, as one that only resumes.
    */
-  async #opening(options: ExecuteOptions, signal: AbortSignal): Promise<Opening | undefined> {
+  async #prepare(options: ExecuteOptions, signal: AbortSignal): Promise<Prepared | undefined> {
     const { dryRun, from, backTo, pauseBefore } = options;
     if (dryRun === true || (from ?? backTo ?? pauseBefore) !== undefined || !this.#cache?.size) return undefined;
     const survey = await this.#survey({ completed: [] }, signal);
     const listed = this.#entry('running', undefined);
     const resources = this.registered;
-    return { survey, listed, event: { is: 'status', status: 'running', mayRun: false, resources, listed } };
+    const event = { is: 'status', status: 'running', mayRun: false, resources, listed } as const;
+    return { survey, opening: { id: newRunId(), event } };
+  }
+
+  /**
+   * Records the cancel of a run whose opening may be stored, now or when a stalled store answers again. The owner
+   * finishes that even if the wait for it ends first.
+   */
+  async #withdraw(opening: Opening): Promise<void> {
+    const withdraw = async (): Promise<void> => {
+      const entry = await this.client.value('withdraw', opening);
+      if (entry !== undefined) await this.#list(entry as ListedRun);
+    };
+    await within(withdraw(), { ms: withdrawMs, clock: this.clock }).catch(() => undefined);
   }
 
   get #cache(): DescriptionCache | undefined {

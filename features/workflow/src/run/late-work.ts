@@ -58,6 +58,9 @@ function watchFiles(onUse: () => void): () => void {
 
 /** Rejects when standard input has ended and nothing else could wake the checkpoint, which is when Node ends a script. */
 export async function refuseInput(open: OpenWork, signal: AbortSignal): Promise<void> {
+  // Most checkpoints have ended by then, and are spared the measurement.
+  await pause(lateMs / 12, { clock, signal });
+  if (signal.aborted) return;
   for (let quiet = 0; quiet < 12;) {
     const before = process.cpuUsage();
     await pause(lateMs / 12, { clock, signal });

@@ -5,6 +5,7 @@ import { checkpoint, describerOf, type CheckpointSettings } from './checkpoint.t
 import { Engine } from './engine.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { RunEvent } from './records.ts';
+import { listRuns, Run } from './run.ts';
 import type { Holding } from './runs.ts';
 
 const dir = suiteFolder('muster-engine-');
@@ -12,7 +13,15 @@ const dir = suiteFolder('muster-engine-');
 /** A service that has executed one run. `seen` has the later descriptions, and each status that was sent by itself. */
 async function warm(settings: CheckpointSettings = {}) {
   const here = clusterHere({ one: checkpoint(() => undefined, settings) }, dir);
-  const world = { here, seen: [] as string[], releases: ['a'], onHold: (holding: Holding): Holding => holding };
+  const world = {
+    here,
+    seen: [] as string[],
+    releases: ['a'],
+    onHold: (holding: Holding): Holding => holding,
+    onCall: (args: unknown): unknown => args,
+    /** Set: the owner's answers wait for it, as they do for a stalled store. */
+    stall: undefined as Promise<void> | undefined,
+  };
   const cluster: EngineCluster = {
     nodes: () => world.releases.map((release) => ({ name: 'here', state: 'up', trouble: undefined, release })),
     async call(job, args, options) {
@@ -22,17 +31,24 @@ async function warm(settings: CheckpointSettings = {}) {
       return { ...(answer as object), parsed: 'code' };
     },
     actor: (kind, key) => ({
-      stream: (handler, args, options) => here.actor(kind, key).stream(handler, world.onHold(args as Holding), options),
-      call(handler, args, options) {
+      async *stream(handler, args, options) {
+        for await (const row of here.actor(kind, key).stream(handler, world.onHold(args as Holding), options)) {
+          await world.stall;
+          yield row;
+        }
+      },
+      async call(handler, args, options) {
         const { events = [] } = (args ?? {}) as { events?: RunEvent[] };
         for (const event of events) if (event.is === 'status') world.seen.push(event.status);
-        return here.actor(kind, key).call(handler, args, options);
+        const answer = await here.actor(kind, key).call(handler, world.onCall(args), options);
+        await world.stall;
+        return answer;
       },
     }),
   };
   const engineOf = (run: string, args = 1): Engine => new Engine(cluster, { run }).register('one', { args });
   await engineOf('first').execute().done;
-  expect(world.seen.splice(0)).toEqual(['describe', 'running', 'completed']);
+  expect(world.seen.splice(0)).toEqual(['describe', 'running']);
   return Object.assign(world, { engineOf });
 }
 
@@ -40,9 +56,9 @@ it('A new run describes no code again, and is recorded as running together with 
   const { engineOf, seen } = await warm();
   const engine = engineOf('second');
   const handle = engine.execute();
-  const early = new Promise((resolve) => handle.once('progress', () => resolve(engine.overview())));
+  const early = new Promise((resolve) => handle.once('step', () => resolve(engine.overview())));
   await handle.done;
-  expect(seen).toEqual(['completed']);
+  expect(seen).toEqual([]);
   expect(await early).toMatchObject({ listed: { name: 'second', status: 'running' } });
 });
 
@@ -80,17 +96,50 @@ it('An owner of 0.6 gets the beginning in a message of its own', async () => {
   const world = await warm();
   world.onHold = (holding) => ({ ...holding, opening: undefined });
   await world.engineOf('second').execute().done;
-  expect(world.seen).toEqual(['running', 'completed']);
+  expect(world.seen).toEqual(['running']);
 });
 
-it('A run that is cancelled while it opens does not stay running', async () => {
+it.each([
+  ['with its last step', {}, []],
+  ['in a message of its own for an owner of 0.6', { end: undefined }, ['completed']],
+])('The end of a run is recorded %s', async (_, ignored, seen) => {
   const world = await warm();
-  const engine = world.engineOf('second');
+  world.onCall = (args) => args && { ...args, ...ignored };
+  const engine = world.engineOf('second').register('two', { job: 'one' });
+  const handle = engine.execute();
+  await handle.done;
+  expect(world.seen).toEqual(seen);
+  expect(await engine.overview()).toMatchObject({ status: 'completed', view: handle.view });
+  expect((await listRuns(world.here)).at(-1)).toMatchObject({ name: 'second', status: 'completed' });
+});
+
+it('A run that pauses before its last step is not recorded as completed', async () => {
+  const engine = (await warm()).engineOf('second').register('two', { job: 'one' });
+  await engine.execute({ pauseBefore: 'two' }).done;
+  expect(await engine.overview()).toMatchObject({ status: 'paused' });
+});
+
+it('A run that is cancelled while its opening waits for a stalled store does not stay running', async () => {
+  const world = await warm();
+  let recover = (): void => undefined;
+  world.stall = new Promise((resolve) => (recover = resolve));
+  const run = new Run(world.here, { run: 'second' });
+  const handle = world.engineOf('second').execute();
+  await expect.poll(() => run.overview()).toMatchObject({ listed: { status: 'running' } });
+  expect(await handle.cancel()).toMatchObject({ status: 'cancelled' });
+  recover();
+  await expect.poll(() => run.overview()).toMatchObject({ status: 'cancelled', isHeld: false, completed: [] });
+  await expect.poll(async () => (await listRuns(world.here)).at(-1)).toMatchObject({ status: 'cancelled' });
+});
+
+it('A cancel during the opening leaves a run as it is that somebody else has begun', async () => {
+  const world = await warm();
+  const engine = world.engineOf('first');
   const handle = engine.execute();
   world.onHold = (holding) => {
     void handle.cancel();
     return holding;
   };
   await expect(handle.done).rejects.toMatchObject({ code: 'cancelled' });
-  expect(await engine.overview()).toMatchObject({ status: 'cancelled', completed: [] });
+  expect(await engine.overview()).toMatchObject({ status: 'completed' });
 });

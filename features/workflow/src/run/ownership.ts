@@ -19,7 +19,7 @@ import type { Reply } from './reply.ts';
 import { explained, valueOf } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { Command, RunEvent } from './records.ts';
-import type { Completion, Holding } from './runs.ts';
+import type { Completion, Holding, Opening } from './runs.ts';
 
 /** For calls that may have to wait for the process that last executed a run. */
 export interface WaitOptions {
@@ -35,8 +35,8 @@ export interface OwnershipOptions extends WaitOptions {
   readonly clock: Clock;
   readonly isForced?: boolean;
   readonly isDryRun?: boolean;
-  /** The event with which the execution begins, if the run turns out to be new. */
-  readonly opening?: RunEvent | undefined;
+  /** How the execution begins, if the run turns out to be new. */
+  readonly opening?: Opening | undefined;
   readonly onCommand?: (command: Command) => void;
   /** Another process has the run. */
   readonly onLoss?: (error: unknown) => void;
@@ -53,12 +53,6 @@ const noticeMs = 5_000;
 
 /** Milliseconds between an answer of the owner and the next question whether it still answers. */
 const askMs = 2_000;
-
-/**
- * Milliseconds for which a cancel waits for the answer to an `opening`. The run may be recorded as running, and only
- * the process that has it can record its end.
- */
-const openingMs = 1_000;
 
 export class Ownership {
   readonly #options: OwnershipOptions;
@@ -84,25 +78,21 @@ export class Ownership {
   /** @throws EngineError `busy`, `cancelled` */
   static async take(options: OwnershipOptions): Promise<{ readonly owner: Ownership; readonly taken: Taken }> {
     const owner = new Ownership(options);
-    const { signal, opening, clock } = options;
+    const { signal } = options;
     const todo = 'That has ended only this wait for it, and nothing was changed.';
     if (signal?.aborted === true) throw new EngineError('cancelled', { todo });
     let forget: (() => void) | undefined;
-    let timer: Timer | undefined;
     const taken = await new Promise<Taken>((resolve, reject) => {
       const giveUp = (): void => {
         owner.#end.abort();
         reject(new EngineError('cancelled', { todo }));
       };
-      forget = signal && onAbort(signal, () => (opening ? (timer = clock.after(openingMs, giveUp)) : giveUp()));
+      forget = signal && onAbort(signal, giveUp);
       owner.#holding = owner.#hold(resolve).catch((error: unknown) => {
         reject(error);
         if (owner.fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
       });
-    }).finally(() => {
-      forget?.();
-      timer?.cancel();
-    });
+    }).finally(() => forget?.());
     if (options.isDryRun !== true) void owner.#keepAsking();
     return { owner, taken };
   }
@@ -208,10 +198,13 @@ export class Ownership {
     await this.note([{ is: 'lines', lines, batch: this.#batches }]);
   }
 
-  /** @throws EngineError `conflict`, `taken_over`, … */
-  async complete(completion: Omit<Completion, keyof FencingToken>): Promise<readonly string[]> {
-    const outdated = await this.#client.value('complete', { ...this.#token, ...completion });
-    return (outdated as string[] | undefined) ?? [];
+  /**
+   * Resolves with the checkpoints that it outdates, or with `ended` if the owner has recorded its `end`.
+   * @throws EngineError `conflict`, `taken_over`, …
+   */
+  async complete(completion: Omit<Completion, keyof FencingToken>): Promise<readonly string[] | 'ended'> {
+    const answer = await this.#client.value('complete', { ...this.#token, ...completion });
+    return (answer as string[] | 'ended' | undefined) ?? [];
   }
 
   /** Gives a dry run its own document, in which only the first `kept` checkpoints are completed. */
@@ -253,7 +246,7 @@ export class Ownership {
     while (!signal.aborted) {
       // A process whose owner keeps taking the log back does not hang: it ends its jobs when it has lost the run.
       const waits = isForced !== true || doubts < maxDoubts - 1;
-      const known = this.fence === 0 ? { isForced, waits, opening } : this.#token;
+      const known = this.fence === 0 ? { isForced, waits, opening: opening?.event, id: opening?.id } : this.#token;
       try {
         let isFirst = true;
         // A process that takes the run may wait long for that. It records something before it starts a job.

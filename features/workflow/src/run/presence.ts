@@ -6,6 +6,7 @@
  * holds the log, and restarts if not. A new owner waits for the executing process to reconnect before it lets another
  * process execute the run.
  */
+import { systemEntropy } from '@muster/base';
 import { livenessOf } from '@muster/base/os';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
@@ -63,4 +64,9 @@ export function thisProcess(): string {
 export function hasEnded(by: string): boolean {
   const pid = Number.parseInt(by, 10);
   return by === `${pid}@${hostname()}` && livenessOf(pid) === 'ended';
+}
+
+/** Tells a run from others of the same name, and so their fences. */
+export function newRunId(): string {
+  return Buffer.from(systemEntropy.bytes(9)).toString('base64url');
 }

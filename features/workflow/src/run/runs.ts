@@ -5,9 +5,10 @@
  * observers (`overview`, `follow`, `lines`, `order`). One extra instance keeps the list of all runs. The state is in
  * `LiveRun`, and `OwnerClient` is the client.
  */
-import { onAbort, systemClock, systemEntropy } from '@muster/base';
+import { onAbort, systemClock } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/actor';
 import { ownActor } from '@muster/actor/builtin';
+import { isDeepStrictEqual } from 'node:util';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
 import type { KeptRun } from './kept-run.ts';
@@ -15,7 +16,7 @@ import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
 import type { RunView, Taken, FencingToken } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
-import { doubt, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
+import { doubt, hasEnded, hasFallenSilent, newRunId, returnMs } from './presence.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
@@ -26,6 +27,14 @@ export interface Completion extends FencingToken {
   readonly draft: Draft;
   readonly step: Omit<CompletedStep, 'revision'>;
   readonly lines: readonly LogLine[];
+  /** For the last checkpoint: the run's final status and report, so that one append does for all. An owner of 0.6 ignores it. */
+  readonly end?: { readonly event: RunEvent; readonly view: RunView } | undefined;
+}
+
+/** The beginning of a new run. By the `id` that it gives the run, a process knows its own opening without an answer. */
+export interface Opening {
+  readonly id: string;
+  readonly event: RunEvent & { readonly is: 'status'; readonly listed: ListedRun };
 }
 
 export interface Holding {
@@ -33,6 +42,7 @@ export interface Holding {
   readonly by: string;
   /** The fence of a process that had the run before its owner was lost. */
   readonly fence?: number | undefined;
+  /** With a fence, the id of that run. Without one, the id that a new run gets. */
   readonly id?: string | undefined;
   readonly isForced?: boolean | undefined;
   /** Although it is forced, the owner first waits for the process that had the run. */
@@ -164,11 +174,16 @@ export const runs: Actor = ownActor({
       yield* changesOf(run, args, ctx.signal);
     },
 
-    /** Answers with the checkpoints that it outdates. */
-    complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
+    /** Answers with the checkpoints that it outdates, or with `ended`. */
+    complete: async (run: LiveRun, { fence, id, draft, step, lines, end }: Completion, ctx: Context) =>
       reply(() => {
+        const { state } = run;
         const events = state.complete(fence, draft, step, id);
-        if (events.length > 0) ctx.record(...events, { is: 'lines', lines });
+        if (events.length > 0) ctx.record(...events, { is: 'lines', lines }, ...(end ? [end.event] : []));
+        if (end !== undefined && state.status === 'completed') {
+          run.report({ fence, id }, end.view);
+          return 'ended';
+        }
         return step.followers && state.completed.find(({ name }) => name === step.name)?.outdates;
       }),
 
@@ -201,7 +216,7 @@ export const runs: Actor = ownActor({
         const rows = run.hold({ isForced, isBack, isDryRun, node: ctx.node }, ctx.signal, () => {
           if (!isDryRun) forget = onAbort(ctx.signal, noteSilence);
           if (isBack) return;
-          const first = run.state.id === undefined && { id: Buffer.from(systemEntropy.bytes(9)).toString('base64url') };
+          const first = run.state.id === undefined && { id: (run.state.fence === 0 && id) || newRunId() };
           const more = run.state.fence === 0 && opening !== undefined ? [opening] : [];
           ctx.record({ is: 'owned', by: isDryRun ? run.state.by : by, ...first }, ...more);
           isOpened = more.length > 0;
@@ -218,6 +233,14 @@ export const runs: Actor = ownActor({
         forget?.();
       }
     },
+
+    /** Cancels a run that has begun with this opening, and has no later status. Answers with its entry for the list. */
+    withdraw: async ({ state }: LiveRun, { id, event }: Opening, ctx: Context) =>
+      reply(() => {
+        if (state.id !== id || !isDeepStrictEqual(state.listed, event.listed)) return undefined;
+        ctx.record({ is: 'status', status: 'cancelled', listed: { ...event.listed, status: 'cancelled' } });
+        return state.listed;
+      }),
 
     report: async (run: LiveRun, { view, ...token }: FencingToken & { view: RunView | undefined }) =>
       reply(() => run.report(token, view)),

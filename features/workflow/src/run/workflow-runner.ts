@@ -28,7 +28,7 @@ import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
 import { jobsEndAfter } from './presence.ts';
 import { RunLog } from './run-log.ts';
-import type { ListedRun, Command, ResourceOptions } from './records.ts';
+import type { ListedRun, Command, ResourceOptions, RunEvent } from './records.ts';
 import { Compensation } from './compensation.ts';
 
 export interface WorkflowRunnerOptions {
@@ -91,6 +91,9 @@ export class WorkflowRunner {
   #timer: Timer | undefined;
   /** The error that `run` throws if a checkpoint has invalidated others that were already completed. */
   #refusal: EngineError | undefined;
+  #listing: Listing | undefined;
+  /** The run's entry in the list, if its end was recorded with its last checkpoint. */
+  #ended: ListedRun | undefined;
   #hasFailure: boolean = false;
   #hasListenerFailed: boolean = false;
   readonly #end: Promise<RunResult>;
@@ -143,6 +146,7 @@ export class WorkflowRunner {
    */
   async run(listing: Listing): Promise<RunResult> {
     const { isDryRun, taken, plan } = this.#options;
+    this.#listing = listing;
     try {
       if (!isDryRun) await this.#compensation.goBack(taken, plan.kept);
     } catch (error) {
@@ -166,9 +170,14 @@ export class WorkflowRunner {
     shared.counter('muster_runs_ended_total').of(status).add();
     await this.#log.flush();
     if (isDryRun) return this.#report();
-    const listed = listing.entry(status);
-    await Promise.all([this.#report(), owner.note([{ is: 'status', status, mayRun: this.#mayRun, listed }])]);
+    const listed = this.#ended ?? listing.entry(status);
+    if (this.#ended === undefined) await Promise.all([this.#report(), owner.note([this.#statusOf(listed)])]);
+    else this.#dropReport();
     await listing.send(listed);
+  }
+
+  #statusOf(listed: ListedRun): RunEvent {
+    return { is: 'status', status: listed.status, mayRun: this.#mayRun, listed };
   }
 
   /** Handles a command from the user of the engine, or from another process. */
@@ -359,7 +368,12 @@ export class WorkflowRunner {
       const lines = await this.#log.drain();
       try {
         const followers = this.#completedBehind(name);
-        this.#refuseOutdated(name, await owner.complete({ draft, step: { ...step, read, followers }, lines }));
+        const isLast = this.#execution.isLast && followers === undefined && this.#refusal === undefined;
+        const listed = isLast ? this.#listing?.entry('completed') : undefined;
+        const end = listed && { event: this.#statusOf(listed), view: this.#finalView() };
+        const answer = await owner.complete({ draft, step: { ...step, read, followers }, lines, end });
+        if (answer === 'ended') this.#ended = listed;
+        else this.#refuseOutdated(name, answer);
         if (draft.operations.length > 0) this.#warnOfDoubted(name, followers ?? []);
       } catch (error) {
         this.#log.giveBack(lines);
@@ -367,6 +381,12 @@ export class WorkflowRunner {
       }
     }
     this.#take({ is: 'committed', name });
+  }
+
+  /** The last report. No earlier one may follow it. */
+  #finalView(): RunView {
+    this.#dropReport();
+    return { percent: 100, steps: [...this.#steps.values()].map((step) => ({ ...step, state: 'done', percent: 100 })) };
   }
 
   #completedBehind(name: string): string[] | undefined {
@@ -479,10 +499,14 @@ export class WorkflowRunner {
 
   /** Sends the progress to the owner, for observers. A lost report does no harm, since the next one is complete. */
   async #report(): Promise<void> {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#dropReport();
     const view: RunView = { percent: this.#progress.percent, steps: [...this.#steps.values()] };
     await this.#options.owner.report(view).catch(() => undefined);
+  }
+
+  #dropReport(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   #checkpoint(name: string): Checkpoint {
