@@ -27,8 +27,11 @@ export class LogCheck {
    */
   async strict<T>(handle: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
     const writes = this.#writes;
+    const began = systemClock.now();
     const answer = await handle();
     if (this.#writes === writes) await (signal ? untilAborted(this.#saved(), signal) : this.#saved());
+    // The node holds later answers back too, so the write serves them as a check.
+    else this.#last = { at: began, done: Promise.resolve() };
     return answer;
   }
 
