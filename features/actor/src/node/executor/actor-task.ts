@@ -47,6 +47,8 @@ interface ActorArgs {
   readonly checks?: boolean;
   /** Whether it knows the requests `position` and `entries`. */
   readonly reads?: boolean;
+  /** Whether it has found the log without a state, so that there is nothing to replay. */
+  readonly isBlank?: boolean;
 }
 
 /** The job of one handler. */

@@ -164,8 +164,12 @@ export class DurableState {
     this.#options = options;
   }
 
-  /** Restores the state from the log. `agent`: the requests that it knows. */
-  async make(key: string, ctx: InitContext, agent: { handles?: boolean; reads?: boolean }): Promise<unknown> {
+  /** Restores the state from the log. `agent`: the requests that it knows, and what it has found. */
+  async make(
+    key: string,
+    ctx: InitContext,
+    agent: { handles?: boolean; reads?: boolean; isBlank?: boolean },
+  ): Promise<unknown> {
     this.#tellsHandled = agent.handles === true;
     const own = (this.#options as { [logging]?: Logging<unknown> })[logging];
     if (own !== undefined && agent.reads === true) Object.assign(ctx, { logged: this.#keepInLog(own) });
@@ -182,6 +186,19 @@ export class DurableState {
       },
     };
     const replay = new Replay(factory, this.#logged);
+    await (agent.isBlank === true ? replay.take(1, []) : this.#readLog(replay));
+    this.keyed.replayed();
+    this.isOverdue = replay.sinceSnapshot >= overdueEntries;
+    this.isNew = replay.isNew;
+    this.#state = replay.state;
+    if (stored !== undefined) await this.#beginStored(stored, key, ctx, first);
+    else if (!this.#isOwn) await this.#beginEvents();
+    this.#outlines?.begin();
+    return this.#state;
+  }
+
+  async #readLog(replay: Replay): Promise<void> {
+    const { host } = this.#actor;
     const outline = this.#outlines && (await this.#outlines.read());
     if (outline !== undefined) {
       this.#logged?.adopt(outline);
@@ -194,14 +211,6 @@ export class DurableState {
       const { first: position, values } = readPage(page);
       await replay.take(position, values);
     }
-    this.keyed.replayed();
-    this.isOverdue = replay.sinceSnapshot >= overdueEntries;
-    this.isNew = replay.isNew;
-    this.#state = replay.state;
-    if (stored !== undefined) await this.#beginStored(stored, key, ctx, first);
-    else if (!this.#isOwn) await this.#beginEvents();
-    this.#outlines?.begin();
-    return this.#state;
   }
 
   #keepInLog(own: Logging<unknown>): ValuesInLog {

@@ -87,7 +87,12 @@ export class Persistence {
     const { lifecycle, logs, kind, key } = this.#options;
     await this.#journal?.close();
     this.#loss = undefined;
+    const isGuarded = this.#rules.isOwn !== true;
+    let search: Promise<boolean> | undefined;
     const take = async (): Promise<void> => {
+      // Only a new actor needs the answer, but now it comes in the same statement as the end of the log.
+      if (isGuarded && logs.joinsReads && this.#options.snapshotsInLogs === true) search = this.snapshots.exists();
+      search?.catch(() => undefined);
       const life: OpenLog = await lifecycle.open({ kind, rules: this.#rules }, key, (loss) =>
         this.#lostLog(life.journal, loss),
       );
@@ -102,9 +107,11 @@ export class Persistence {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
+    const isBlank = this.#journal?.isUnwritten === true;
+    if (isBlank && isGuarded) await this.#storageGuard.expectNoSnapshot(search);
     // An executor of 0.6 refuses features without their flags.
     const flags = { handles: true, confirms: true, plans: true, steps: true, timers: true, recurs: true };
-    return codec.pack({ key, ...flags, reads: true });
+    return codec.pack({ key, ...flags, reads: true, isBlank });
   }
 
   #waitFor<T>(answer: Promise<T>): Promise<T> {

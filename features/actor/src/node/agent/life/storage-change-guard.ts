@@ -38,12 +38,20 @@ export class StorageChangeGuard {
   async replayed(page: Uint8Array): Promise<Uint8Array> {
     if (this.#hasOwnState) return page;
     if (page.length > 0) this.#hasOwnState = readPage(page).values.some((value) => value[0] !== entryKinds.life);
-    else if (await this.#finds(this.#options.snapshots.exists(), 'snapshot'))
+    else await this.expectNoSnapshot();
+    return page;
+  }
+
+  /**
+   * Called when the log of a durable actor has no state. `search`: a lookup of its snapshot that has begun already.
+   * @throws ClusterError `unavailable` if there is a snapshot
+   */
+  async expectNoSnapshot(search?: Promise<boolean>): Promise<void> {
+    if (!this.#hasOwnState && (await this.#finds(search ?? this.#options.snapshots.exists(), 'snapshot')))
       throw new ClusterError(
         'unavailable',
         'It has a snapshot from before its kind was durable, which a durable actor cannot read. Export the earlier kind under this name again, and the durable one under a new name, and copy the state with messages. To begin with `init` instead, remove the snapshot.',
       );
-    return page;
   }
 
   /**
