@@ -107,11 +107,16 @@ describe('A failure', () => {
       expect(output).toContain(text);
     expect(output).not.toMatch(/odd|The other attempts/);
 
-    const page = dashboard({ observer, format: (text) => text.replaceAll('42', '##'), may: () => 'observer' });
+    let role: 'observer' | 'operator' = 'operator';
+    const page = dashboard({ observer, format: (text) => text.replaceAll('42', '##'), may: () => role });
     const ask = async (path: string): Promise<string> =>
       (await page.fetch(new Request(`http://localhost/api/${path}`))).text();
     const [found, shown] = [await ask('errors?search=order-17'), await ask(`failure?ref=${second?.ref}`)];
+    role = 'observer';
+    const observed = await ask(`failure?ref=${second?.ref}`);
     await page.close();
+    expect(observed).toContain('was declined');
+    expect(observed).not.toMatch(/"args"|"lines"/);
     expect(JSON.parse(found)).toMatchObject({ list: [{ job: 'charge', count: 2 }] });
     expect(JSON.parse(shown)).toMatchObject({
       failure: { args: '{ card: ##, lines: 1000 }' },

@@ -41,7 +41,7 @@ const views: Readonly<Record<string, MenuItem>> = {
   events: ['Events', Events],
   queues: ['Queues', Queues],
   pipelines: ['Pipelines', Pipelines],
-  runs: ['Runs', Runs],
+  runs: ['Workflows', Runs],
   actors: ['Actors', Actors],
   objects: ['Objects', Objects],
   tree: ['Parts', Tree],

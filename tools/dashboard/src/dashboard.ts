@@ -63,6 +63,7 @@ const rules: Rules<DashboardOptions> = {
   may: aFunction,
   hosts: aListOfHosts,
   format: aFunction,
+  workflows: aFunction,
   showJobData: aSwitch,
   always: aSwitch,
   publicUrl: aUrl,
@@ -76,7 +77,7 @@ const rules: Rules<DashboardOptions> = {
  */
 export function dashboard(options: DashboardOptions): Dashboard {
   checkOptions(options, rules, { of: 'dashboard' });
-  const { observer, cluster, may, hosts, showJobData = false, always = false, publicUrl, grafana } = options;
+  const { observer, cluster, workflows, may, hosts, showJobData = false, always = false, publicUrl, grafana } = options;
   if (may === undefined)
     throw new ClusterError(
       'bad_options',
@@ -98,14 +99,14 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
   const queues = new QueueHistory({ source, cluster, now, format, nodes: () => watcher.facts });
   const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });
-  const answers = new PageAnswers({ source, watcher, requests, queues, cluster, now, format, showJobData });
+  const answers = new PageAnswers({ source, watcher, requests, queues, cluster, workflows, now, format, showJobData });
   const about = {
     server: Buffer.from(systemEntropy.bytes(6)).toString('hex'),
     isInService: cluster !== undefined,
     // Paths are added to it.
     grafana: grafana?.replace(/\/*$/, '/'),
   };
-  const router = new Router({ watcher, answers, operator, cluster, publicUrl, clock, about });
+  const router = new Router({ watcher, answers, operator, cluster, workflows, publicUrl, clock, about });
   const over = new AbortController();
   const close = async (): Promise<void> => {
     unlisten?.();

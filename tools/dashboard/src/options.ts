@@ -2,6 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '@muster/base';
 import type { ServiceCluster } from './service/cluster.ts';
+import type { Workflows } from './service/run-actions.ts';
 import type { Actions, Source } from './source.ts';
 
 /** The role of a visitor. `operator` may also take actions, and sees the data of jobs. */
@@ -26,6 +27,11 @@ export interface DashboardOptions {
   readonly operator?: Actions;
   /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach, and operators can change its queues and workflows. Default: none. */
   readonly cluster?: ServiceCluster;
+  /**
+   * Returns the `Engine` of a workflow with its steps registered, or undefined, so that operators can resume it. It is called for each look
+   * at a workflow, and must not execute it. Default: only workflows of queued jobs can be resumed.
+   */
+  readonly workflows?: Workflows;
   /**
    * The role of the visitor, by your own login. Any other answer, and an error, give a 404. For an open page it is asked again every 2 s.
    */

@@ -109,7 +109,9 @@ export class ActorExtension implements Extension, LazyActors {
       return this.#use((actors) => actors.due(max, { standsBy, waitMs }));
     },
     'node-actors': (_peer, read) => {
-      const { limit: max = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });
+      const fields = { limit, kind: aText, search: aText, after: aText };
+      const { limit: max = defaultLimit, kind, search, after } = fieldsOf(read(), fields);
+      if (search !== undefined && this.loaded !== undefined) return this.loaded.search({ search, after, limit: max });
       const all = this.loaded?.facts(kind) ?? [];
       return { actors: all.slice(0, max), more: Math.max(0, all.length - max) };
     },

@@ -102,6 +102,8 @@ interface Commands {
 /** The job in which the engine runs. */
 interface HostJob {
   readonly isQueued: boolean;
+  /** Its `ctx.queued`. Nodes of 0.6 do not say that. */
+  readonly queued?: () => ListedRun['job'];
 }
 
 type Survey = Planning & Described & { readonly changes: Changes };
@@ -373,7 +375,8 @@ export class Engine extends Run {
     const survey = await this.#survey({ completed: [] }, signal);
     const listed = this.#entry('running', undefined);
     const resources = this.registered;
-    const event = { is: 'status', status: 'running', mayRun: false, resources, listed } as const;
+    const steps = survey.checkpoints.map(({ name }) => name);
+    const event = { is: 'status', status: 'running', mayRun: false, resources, steps, listed } as const;
     return { survey, opening: { id: newRunId(), event } };
   }
 
@@ -400,8 +403,11 @@ export class Engine extends Run {
 
   #entry(status: RunStatus, pauseBefore: string | undefined): ListedRun {
     const command = this.#command && { command: this.#command };
-    const queued = status === 'running' && { isQueued: this.#job?.isQueued === true };
-    const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...command, ...queued };
+    const host = this.#job;
+    const queued = status === 'running' && { isQueued: host?.isQueued === true };
+    const job = host?.queued?.();
+    const origin = { ...command, ...queued, ...(job && { job: { queue: job.queue, id: job.id } }) };
+    const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...origin };
     return pauseBefore === undefined ? run : { ...run, pauseBefore };
   }
 

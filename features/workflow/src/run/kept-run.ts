@@ -24,6 +24,7 @@ export interface KeptRun {
   readonly mayRun?: boolean;
   readonly orders?: readonly Command[];
   readonly listed?: ListedRun | undefined;
+  readonly steps?: readonly string[] | undefined;
   readonly isRemoved?: boolean;
   /** The document after each completed checkpoint, and as it is. Each tree differs from the one before. */
   readonly trees: readonly KeptTree[];

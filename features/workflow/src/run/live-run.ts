@@ -39,6 +39,8 @@ export interface Overview {
   readonly by: string;
   readonly completed: readonly CompletedStep[];
   readonly view: RunView | undefined;
+  /** While there is no `view`, as after a restart: the names of all checkpoints. Earlier releases do not record them. */
+  readonly steps?: readonly string[] | undefined;
   /** Its entry for `listRuns`, which may have missed it. Earlier releases do not record that. */
   readonly listed?: ListedRun | undefined;
 }
@@ -139,7 +141,9 @@ export class LiveRun {
     const { by, completed, listed } = this.state;
     const isHeld = this.#holder !== undefined;
     const status = this.state.status ?? (isHeld && this.#holder?.isDryRun !== true ? 'running' : 'unknown');
-    return { name: this.name, status, isHeld, by, completed, view: this.#view, ...(listed && { listed }) };
+    const steps = this.#view === undefined ? this.state.steps : undefined;
+    const recorded = { ...(listed && { listed }), ...(steps && { steps }) };
+    return { name: this.name, status, isHeld, by, completed, view: this.#view, ...recorded };
   }
 
   facts(node: string): Taken {

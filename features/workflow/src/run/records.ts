@@ -99,6 +99,8 @@ export type RunEvent =
       /** New fingerprints of completed checkpoints. */
       readonly renewed?: readonly Completed[];
       readonly resources?: Resources;
+      /** The names of the checkpoints of the execution that begins. */
+      readonly steps?: readonly string[];
       readonly listed?: ListedRun | undefined;
     }
   /** Its snapshots are being deleted, so it can never go back again. */
@@ -124,6 +126,8 @@ export interface ListedRun {
   readonly pauseBefore?: string | undefined;
   /** While it is `running`: whether a queued job executes it, and so continues it after an interruption. Earlier releases do not say that. */
   readonly isQueued?: boolean;
+  /** The queued job that has executed it. Retrying that continues it. */
+  readonly job?: { readonly queue: string; readonly id: string };
 }
 
 /** Work that has to be done before the run can continue. */

@@ -38,6 +38,7 @@ export class RunState {
   #mayRun: boolean;
   #commands: readonly Command[];
   #listed: ListedRun | undefined;
+  #steps: readonly string[] | undefined;
   #isRemoved: boolean;
   /** The document before the last event, if that has changed it. */
   #previous: Tree | undefined;
@@ -67,6 +68,7 @@ export class RunState {
     this.#mayRun = kept?.mayRun ?? false;
     this.#commands = kept?.orders ?? [];
     this.#listed = kept?.listed;
+    this.#steps = kept?.steps;
     this.#isRemoved = kept?.isRemoved ?? false;
     this.#tokens = kept?.tokens ?? {};
     for (const snapshot of kept?.snapshots ?? []) this.#snapshots.set(hashOf(snapshot), snapshot);
@@ -114,6 +116,11 @@ export class RunState {
 
   get listed(): ListedRun | undefined {
     return this.#listed;
+  }
+
+  /** The names of the checkpoints of the last execution. Earlier releases do not record them. */
+  get steps(): readonly string[] | undefined {
+    return this.#steps;
   }
 
   get isRemoved(): boolean {
@@ -239,6 +246,7 @@ export class RunState {
         this.#status = event.status;
         this.#mayRun = event.mayRun === true;
         this.#listed = event.listed;
+        this.#steps = event.steps ?? this.#steps;
         for (const [name, resource] of event.resources ?? []) this.#resources.set(name, resource);
         return this.#history.renew(event.renewed ?? []);
       case 'removing':
@@ -306,6 +314,7 @@ export class RunState {
       mayRun: this.#mayRun,
       orders: this.#commands,
       listed: this.#listed,
+      steps: this.#steps,
       isRemoved: this.#isRemoved,
       ...this.#history.keep(this.document.tree),
       tokens: this.#tokens,

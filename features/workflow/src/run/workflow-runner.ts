@@ -135,9 +135,9 @@ export class WorkflowRunner {
     const { owner, taken, isDryRun, plan, renewed, resources, onStep } = this.#options;
     for (const step of this.#steps.values()) this.#notify(step.name, () => onStep(step, this.#progress.percent));
     if (taken.isOpened === true) return;
-    const mayRun = this.#mayRun;
+    const recorded = { mayRun: this.#mayRun, renewed, resources: [...resources], steps: [...this.#steps.keys()] };
     if (isDryRun) await owner.rehearse(plan.kept);
-    else await owner.note([{ is: 'status', status: 'running', mayRun, renewed, resources: [...resources], listed }]);
+    else await owner.note([{ is: 'status', status: 'running', ...recorded, listed }]);
   }
 
   /**

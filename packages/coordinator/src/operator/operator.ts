@@ -68,6 +68,17 @@ export interface JobSelection {
   readonly sort?: 'age' | 'open' | undefined;
 }
 
+/** Selects actors. `limit` is the maximum number per node: 1 to 4096, default 1000. */
+interface ActorSelection {
+  readonly limit?: number | undefined;
+  /** Only actors of this kind. A search ignores it. */
+  readonly kind?: string | undefined;
+  /** Only actors whose `kind/key` contains this text, in any case. They may run in any copy of the node's service. */
+  readonly search?: string | undefined;
+  /** With `search`: the actors behind this `kind/key`, in the order of names, also those that are only stored. `''` begins the list. */
+  readonly after?: string | undefined;
+}
+
 /** Selects events of a node. */
 export interface EventSelection {
   /** The `next` of the node's previous answer. Default: all events that it remembers. */
@@ -165,8 +176,8 @@ export class Operator implements AsyncDisposable {
   }
 
   /** The actors, those with the most waiting messages first. */
-  actors({ limit, kind, ...selection }: Limited & { readonly kind?: string | undefined } = {}): Asked<'node-actors'> {
-    return this.#ask('node-actors', given({ limit, kind }), selection);
+  actors({ limit, kind, search, after, ...selection }: Selection & ActorSelection = {}): Asked<'node-actors'> {
+    return this.#ask('node-actors', given({ limit, kind, search, after }), selection);
   }
 
   /**

@@ -99,6 +99,8 @@ export interface ActorFacts {
   readonly cause?: string | undefined;
   /** Whether it ends with another actor. */
   readonly linked: boolean;
+  /** Describes the other copy of the service that runs it. */
+  readonly copy?: string | undefined;
 }
 
 /** The objects of a coordinator's session at a node. */

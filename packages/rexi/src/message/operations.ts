@@ -99,7 +99,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     says: 'The node, and counts of what it has.',
     takes: 'nothing',
     answers:
-      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, executors?, slots, uses?, queues?, formerQueues?, release?, reloadFailure?, secrets?, regressions?}`',
+      '`{node, incarnation, labels, uptime, draining, logLevel, jobs, sessions, circuits, rows, tombstones, links, lanes, objects, holds, troubles, ended, lastMinute?, executors?, slots, uses?, queues?, formerQueues?, release?, reloadFailure?, secrets?, regressions?}`',
   },
   'node-sessions': {
     from: people,
@@ -162,8 +162,10 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     from: people,
     changes: false,
     says: 'The actors of the node, those with the most waiting messages first.',
-    takes: '`{limit?, kind?}`: 1 to 4096, default 1000; only of this kind',
-    answers: '`{actors, more}`: a list of `{kind, key, phase, waiting, running, restarts, age, cause?, linked}`',
+    takes:
+      '`{limit?, kind?}`: 1 to 4096, default 1000; only of this kind. Or `{limit?, search, after?}`: those whose `kind/key` contains `search`, also in other copies of the service; with `after`, those behind this name in the order of names, also stored ones. A node of 0.6 refuses both fields',
+    answers:
+      '`{actors, more, unsearched?}`: a list of `{kind, key, phase, waiting, running, restarts, age, cause?, linked, copy?}`, and a list of `{place, why}`',
   },
   'node-failed-messages': {
     from: people,
@@ -281,6 +283,8 @@ export interface NodeFacts {
   readonly troubles?: readonly string[] | undefined;
   /** Jobs since it began: succeeded and failed attempts. Cancelled and refused ones do not count, nor Muster's own. */
   readonly ended?: { readonly done: number; readonly failed: number } | undefined;
+  /** The same counts for the last minute. Undefined: the node does not say. */
+  readonly lastMinute?: { readonly done: number; readonly failed: number } | undefined;
   /** Its executors: how many have jobs, how many there are, and how many there may be. */
   readonly executors?: { readonly busy: number; readonly all: number; readonly most: number } | undefined;
   /** How many jobs of each lane may run at the same time. */
@@ -419,7 +423,8 @@ export interface OperationTakes {
     { readonly after?: number; readonly wait?: number; readonly limit?: number; readonly rate?: number } | undefined;
   'node-executors': { readonly limit?: number } | undefined;
   'node-failures': { readonly limit?: number } | undefined;
-  'node-actors': { readonly limit?: number; readonly kind?: string } | undefined;
+  'node-actors':
+    { readonly limit?: number; readonly kind?: string; readonly search?: string; readonly after?: string } | undefined;
   'node-failed-messages': { readonly limit?: number; readonly kind?: string; readonly key?: string } | undefined;
   'node-objects': { readonly limit?: number } | undefined;
   'node-queue': { readonly queue: string; readonly id?: string | undefined; readonly state?: string | undefined };
@@ -452,7 +457,11 @@ export interface OperationAnswers {
     readonly most?: number | undefined;
   };
   'node-failures': { readonly failures: readonly FailureGroup[]; readonly more: number };
-  'node-actors': { readonly actors: readonly ActorFacts[]; readonly more: number };
+  'node-actors': {
+    readonly actors: readonly ActorFacts[];
+    readonly more: number;
+    readonly unsearched?: readonly { readonly place: string; readonly why: string }[];
+  };
   /** `live`: those of their actors that run at the node, as `kind/key`. */
   'node-failed-messages': {
     readonly messages: readonly FailedMessage[];

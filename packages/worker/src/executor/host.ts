@@ -18,7 +18,7 @@ export interface HostedTask extends Holder {
   readonly id: number;
   readonly host: Host;
   readonly job: RunnableJob;
-  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal'> & {
+  readonly context: Pick<JobContext, 'ref' | 'deadline' | 'trace' | 'signal' | 'queued'> & {
     readonly traced: Traced | undefined;
     readonly attaches: boolean;
   };

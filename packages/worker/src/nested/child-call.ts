@@ -54,8 +54,8 @@ export interface ChildPort {
   };
   /** Aborted shortly before a drain kills the job. */
   drained?(): AbortSignal;
-  /** `isQueued`: it is a queued job, or descends from one. */
-  readonly job?: { readonly isQueued: boolean };
+  /** `isQueued`: it is a queued job, or descends from one. `queued` returns its `ctx.queued`. */
+  readonly job?: { readonly isQueued: boolean; readonly queued?: () => unknown };
 }
 
 export interface ChildReply {

@@ -2,6 +2,7 @@ import type { FailureFacts, FailureGroup } from '@muster/rexi';
 import { isFoundBy } from '@muster/rexi';
 import { clipped } from './failure-texts.ts';
 import { traceIdOf } from './history/history.ts';
+import { RecentCount } from './recent-count.ts';
 
 /** A failed attempt. */
 export interface FailureRecord extends Omit<FailureFacts, 'age'> {
@@ -27,9 +28,11 @@ export class Failures {
   readonly #groups: Map<string, Group> = new Map();
   /** Number of all failures since the start of the node. */
   count = 0;
+  readonly recent: RecentCount = new RecentCount();
 
   add(record: FailureRecord): void {
     this.count += 1;
+    this.recent.add(record.at, 1);
     this.#records.unshift(record);
     if (this.#records.length > maxRecords) this.#records.pop();
     this.#group(record);

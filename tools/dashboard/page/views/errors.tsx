@@ -2,9 +2,10 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { ErrorInfo, FailureInfo, Listed } from '../../src/wire/answers.ts';
 import { count, many, time } from '../format.ts';
+import { Search } from '../parts/filters.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { Rest } from '../parts/listing.tsx';
-import { linkTo, place } from '../state/place.ts';
+import { filter, linkTo } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
 /**
@@ -12,11 +13,11 @@ import { useAnswer } from '../state/use-answer.ts';
  * full.
  */
 export function Errors(): JSX.Element {
-  const search = useSignal(place.value.query.get('search') ?? '');
-  const asked = useAnswer<Listed<ErrorInfo>>('errors', search.value === '' ? {} : { search: search.value }, 5_000);
+  const search = filter('search');
+  const asked = useAnswer<Listed<ErrorInfo>>('errors', { search }, 5_000);
   const { value } = asked;
   const scope =
-    search.value === ''
+    search === ''
       ? 'Since the nodes were started, but only the last 200 kinds of each node'
       : 'A search counts only the last 100 failures of each node, and the last of each kind';
   return (
@@ -25,18 +26,10 @@ export function Errors(): JSX.Element {
       hint={`${scope}: the same job, code and message count as one, apart from numbers.`}
       panel="failed"
       asked={asked}
-      tools={
-        <input
-          type="search"
-          placeholder="Trace, correlation id, job"
-          aria-label="Search failures"
-          value={search.value}
-          onInput={(event) => (search.value = event.currentTarget.value)}
-        />
-      }
+      tools={<Search label="Search failures" placeholder="Trace, correlation id, job" />}
     >
       {value?.list.length === 0 && (
-        <p class="empty">{search.value === '' ? 'No job has failed.' : `No recent failure fits “${search.value}”.`}</p>
+        <p class="empty">{search === '' ? 'No job has failed.' : `No recent failure fits “${search}”.`}</p>
       )}
       <ul class="errors">
         {value?.list.map((group) => (
@@ -132,7 +125,7 @@ function Failure({ job: ref, message }: { readonly job: string; readonly message
         <>
           <dt>Log, arguments</dt>
           <dd>
-            Shown by nodes with <code>--show-job-data</code>
+            Shown to operators, by nodes with <code>--show-job-data</code>
           </dd>
         </>
       )}

@@ -1,67 +1,58 @@
+// The view that lists and searches workflows.
 import type { JSX } from 'preact';
-import type { Listed, RunInfo, StepInfo } from '../../src/wire/answers.ts';
+import type { RunInfo, RunPage } from '../../src/wire/runs.ts';
+import { runsPerPage, runStatuses } from '../../src/wire/runs.ts';
+import { count } from '../format.ts';
 import { Alone } from '../parts/alone.tsx';
+import { pageNumber, Pager, Search } from '../parts/filters.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { Rest } from '../parts/listing.tsx';
+import { Table, type Column } from '../parts/table.tsx';
+import { filter, linkTo, linkWith, place } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
+import { RunView, Status } from './run.tsx';
 
-const good = new Set(['running', 'completed', 'done']);
+const columns: readonly Column<RunInfo>[] = [
+  {
+    name: 'Workflow',
+    cell: ({ name }) => (
+      <a class="long" href={linkTo('runs', name)}>
+        {name}
+      </a>
+    ),
+  },
+  { name: 'Status', cell: (run) => <Status {...run} /> },
+  { name: 'Since', cell: ({ time }) => time && new Date(time).toLocaleString() },
+  { name: 'Process', isExtra: true, cell: ({ by }) => by },
+];
 
-/** The view of workflow runs, each with the progress of its steps. */
 export function Runs(): JSX.Element {
-  const asked = useAnswer<Listed<RunInfo>>('runs', {}, 1_000);
-  const { value } = asked;
+  const { name } = place.value;
+  return name === '' ? <RunList /> : <RunView name={name} />;
+}
+
+function RunList(): JSX.Element {
+  const query = { search: filter('search'), status: filter('status'), page: String(pageNumber()) };
+  const asked = useAnswer<RunPage>('runs', query, 2_000);
+  const { list, total = 0, counts } = asked.value ?? {};
+  const tools = (
+    <>
+      {['', ...runStatuses].map((status) => (
+        <a key={status} href={linkWith({ status })} aria-current={status === query.status || undefined}>
+          {status || 'all'} {status !== '' && counts && count(counts[status] ?? 0)}
+        </a>
+      ))}
+      <Search label="Search workflows" placeholder="Name" />
+    </>
+  );
+  const none = query.search === '' && query.status === '' ? 'There are no workflows.' : 'No workflow matches.';
   return (
-    <Frame
-      title="Runs"
-      hint="The newest first. “muster runs” pauses, resumes and cancels them."
-      panel="runs"
-      asked={asked}
-    >
-      <Alone what="runs" />
-      {value?.list.length === 0 && <p class="empty">There are no runs.</p>}
-      <ul class="errors">
-        {value?.list.map((run) => (
-          <One key={run.name} {...run} />
-        ))}
-      </ul>
-      <Rest of={value} />
+    <Frame title="Workflows" hint="The newest first." panel="runs" asked={asked} tools={tools}>
+      <Alone what="workflows" />
+      {list?.length === 0 && <p class="empty">{none}</p>}
+      {list?.[0] && <Table columns={columns} rows={list} keyOf={({ name }) => name} />}
+      <Rest of={asked.value} />
+      {list && <Pager total={total} size={runsPerPage} />}
     </Frame>
-  );
-}
-
-function One({ name, status, by, time, percent, steps, error }: RunInfo): JSX.Element {
-  return (
-    <li>
-      <details open={status !== 'completed'}>
-        <summary>
-          <span class="times">{Math.floor(percent)} %</span>
-          <span class="what">
-            <strong>{name}</strong>{' '}
-            <span class={`state ${good.has(status) ? 'good' : status === 'failed' ? 'bad' : 'warn'}`}>{status}</span>
-            <span class="text">
-              by {by}, {new Date(time).toLocaleString()}
-            </span>
-          </span>
-        </summary>
-        {error !== undefined && <p class="cause bad">{error}</p>}
-        <ul class="steps">
-          {steps.map((step) => (
-            <Step key={step.name} {...step} />
-          ))}
-        </ul>
-      </details>
-    </li>
-  );
-}
-
-function Step({ name, state, percent, node = '', attempt = 0, text = '' }: StepInfo): JSX.Element {
-  const facts = [state, node === '' ? '' : `on ${node}`, attempt > 1 ? `attempt ${attempt}` : '', text];
-  return (
-    <li>
-      <span>{name}</span>
-      <span class="meter" style={{ '--load': percent / 100 }} />
-      <span class={state === 'failed' ? 'bad' : 'hint'}>{facts.filter(Boolean).join(', ')}</span>
-    </li>
   );
 }

@@ -6,6 +6,7 @@ import { queuesAt } from '@muster/queue/client';
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
 import type { ServiceCluster } from '../service/cluster.ts';
+import { actOnRun, type Workflows } from '../service/run-actions.ts';
 import type { Actions } from '../source.ts';
 import type { Done } from '../wire/answers.ts';
 import { isOfNodes, type NodeAction, type Refusals } from '../wire/actions.ts';
@@ -14,12 +15,13 @@ import type { Visitor } from './exchange.ts';
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** `by` names the visitor, for logs. Returns a sentence about the result. */
-type Action<Handle> = (handle: Handle, fields: Fields, by: string) => Promise<string>;
+type Action<Handle> = (handle: Handle, fields: Fields, by: string, workflows?: Workflows) => Promise<string>;
 
 /** The handles through which a dashboard acts. */
 export interface Handles {
   readonly operator: Actions | undefined;
   readonly cluster: ServiceCluster | undefined;
+  readonly workflows?: Workflows | undefined;
 }
 
 const ofNodes: Readonly<Record<NodeAction, Action<Actions>>> = {
@@ -50,6 +52,7 @@ const ofNodes: Readonly<Record<NodeAction, Action<Actions>>> = {
 };
 
 const ofService: Readonly<Record<string, Action<ServiceCluster>>> = {
+  run: (cluster, fields, _by, workflows) => actOnRun(cluster, workflows, fields),
   async queue(cluster, { queue: name, op, id }) {
     if (typeof name !== 'string' || !queuesAt(cluster.nodes()).includes(name))
       throw new WrongAction(
@@ -86,14 +89,14 @@ export function refusalsOf({ role }: Visitor, { operator, cluster }: Handles): R
 /** Performs an action. Undefined: there is no such action, or no handle for it. @throws WrongAction */
 export async function act(
   name: string,
-  { operator, cluster }: Handles,
+  { operator, cluster, workflows }: Handles,
   body: string,
   { name: person }: Visitor,
 ): Promise<Done | undefined> {
   const by = person === undefined ? '' : `(${person}, in the dashboard)`;
   if (isOfNodes(name)) return operator && { text: await ofNodes[name](operator, fieldsOf(body), by) };
   const action = Object.hasOwn(ofService, name) ? ofService[name] : undefined;
-  return action && cluster && { text: await action(cluster, fieldsOf(body), by) };
+  return action && cluster && { text: await action(cluster, fieldsOf(body), by, workflows) };
 }
 
 function fieldsOf(body: string): Fields {

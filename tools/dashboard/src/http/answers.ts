@@ -2,7 +2,8 @@
 import { objectServers } from '../service/object-servers.ts';
 import { pipelinesOf } from '../service/pipelines.ts';
 import type { QueueHistory } from '../service/queues.ts';
-import { runsOf } from '../service/runs.ts';
+import type { Workflows } from '../service/run-actions.ts';
+import { runDetails, runPage } from '../service/runs.ts';
 import { topicsOf } from '../service/topics.ts';
 import type { ServiceCluster } from '../service/cluster.ts';
 import type { Requests } from '../service/requests.ts';
@@ -10,7 +11,8 @@ import type { Source } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Listed } from '../wire/answers.ts';
 import type { Visitor } from './exchange.ts';
-import { actors, errors, failure, jobs, maxShown, objects, ofNode, only, parts, streams } from './node-answers.ts';
+import { actorPage } from './actor-answers.ts';
+import { errors, failure, jobs, maxShown, objects, ofNode, only, parts, streams } from './node-answers.ts';
 import type { TaskStream } from '../watch/task-stream.ts';
 
 export interface AnswersOptions {
@@ -19,6 +21,7 @@ export interface AnswersOptions {
   readonly requests: Requests;
   readonly queues: QueueHistory;
   readonly cluster: ServiceCluster | undefined;
+  readonly workflows?: Workflows | undefined;
   readonly now: () => number;
   /** Redacts the message of a failure for display. */
   readonly format: (message: string) => string;
@@ -42,7 +45,7 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   streams,
   errors,
   failure,
-  actors,
+  actors: actorPage,
   objects,
   tree: parts,
   executors: async (asked, query) => ofNode(await asked.source.executors(only(asked, query))),
@@ -62,10 +65,8 @@ const answers: Readonly<Record<string, QueryHandler>> = {
     ...complete(now, []),
     ...(cluster !== undefined && (await pipelinesOf(source, cluster, format))),
   }),
-  runs: async ({ cluster, now, format }) => ({
-    ...complete(now, []),
-    ...(cluster !== undefined && (await runsOf(cluster, format))),
-  }),
+  runs: runPage,
+  run: runDetails,
 };
 
 /** Answers the data requests of pages. */

@@ -1,30 +1,21 @@
 /**
- * Asks the nodes for the page's lists (jobs, streams, errors, actors, objects, parts), and merges their answers into
+ * Asks the nodes for the page's lists (jobs, streams, errors, objects, parts), and merges their answers into
  * one.
  */
 import type { Answers, NodeFailure } from '@muster/coordinator';
-import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
+import type { FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
 import { maxListed } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import { nameOf } from '../watch/node-watch.ts';
 import type { Watcher } from '../watch/watcher.ts';
-import type {
-  ActorInfo,
-  At,
-  ErrorInfo,
-  FailureInfo,
-  JobInfo,
-  Listed,
-  Missing,
-  ObjectsInfo,
-  OfNode,
-} from '../wire/answers.ts';
+import type { At, ErrorInfo, FailureInfo, JobInfo, Listed, Missing, ObjectsInfo, OfNode } from '../wire/answers.ts';
 
 interface Asked {
   readonly source: Source;
   readonly watcher: Pick<Watcher, 'look'>;
   readonly now: () => number;
   readonly format: (message: string) => string;
+  readonly showJobData?: boolean;
 }
 
 /** How many entries a list has at most. */
@@ -106,13 +97,13 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
 }
 
 /** `ref` names the failure. The items of a batch share theirs, so the beginning of its `message` tells them apart. */
-export async function failure({ source, format }: Asked, query: URLSearchParams): Promise<FailureInfo> {
+export async function failure(asked: Asked, query: URLSearchParams): Promise<FailureInfo> {
   const ref = query.get('ref') ?? '';
   // Half of an emoji at the end arrives as U+FFFD.
   const message = (query.get('message') ?? '').replace(/\uFFFD$/, '');
   const find = async (search: string): Promise<At<FailureFacts>[]> => {
-    const { answers } = await source.errors({ search });
-    return answers.flatMap(({ node, value }) => value.map((one) => ({ ...formatted(one, format), node })));
+    const { answers } = await asked.source.errors({ search });
+    return answers.flatMap(({ node, value }) => value.map((one) => ({ ...formatted(one, asked), node })));
   };
   const named = await find(ref);
   const found = named.find((one) => one.ref === ref && one.message.startsWith(message));
@@ -133,15 +124,15 @@ export async function failure({ source, format }: Asked, query: URLSearchParams)
 }
 
 /** Redacts all texts of a failure, since each may repeat the message. */
-function formatted(one: FailureFacts, format: Asked['format']): FailureFacts {
+function formatted(one: FailureFacts, { format, showJobData }: Asked): FailureFacts {
   const { message, stack, causes, lines, args } = one;
   return {
     ...one,
     message: format(message),
     stack: stack && format(stack),
     causes: causes?.map((cause) => format(cause)),
-    lines: lines?.map((line) => format(line)),
-    args: args && format(args),
+    lines: showJobData ? lines?.map((line) => format(line)) : undefined,
+    args: showJobData ? args && format(args) : undefined,
   };
 }
 
@@ -160,17 +151,6 @@ function joined(one: ErrorInfo, other: ErrorInfo): ErrorInfo {
     nodes: [...new Set([...one.nodes, ...other.nodes])],
     example: other.last < one.last ? other.example : one.example,
   };
-}
-
-export async function actors(asked: Asked, query: URLSearchParams): Promise<Listed<ActorInfo>> {
-  const { source, now, format } = asked;
-  const found = await source.actors({ limit: maxShown, ...only(asked, query) });
-  const all = found.answers.flatMap(({ node, value }) =>
-    value.actors.map((one) => ({ ...one, node, cause: one.cause && format(one.cause) })),
-  );
-  const order = (a: ActorFacts, b: ActorFacts): number =>
-    b.waiting - a.waiting || b.restarts - a.restarts || a.key.localeCompare(b.key);
-  return listed(found, all.sort(order), now(), unasked(found));
 }
 
 export async function objects(asked: Asked, query: URLSearchParams): Promise<Listed<ObjectsInfo>> {
@@ -207,7 +187,7 @@ function unasked({ answers }: Answers<{ readonly more: number }>): number {
   return answers.reduce((sum, { value }) => sum + value.more, 0);
 }
 
-function missingOf(failures: readonly NodeFailure[]): Missing[] {
+export function missingOf(failures: readonly NodeFailure[]): Missing[] {
   return failures.map(({ node, address, error }) => ({
     node: node ?? nameOf(address),
     why: error.text.replace(`${address} cannot be reached: `, ''),

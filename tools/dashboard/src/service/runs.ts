@@ -1,48 +1,98 @@
-// Lists workflows with the progress of their steps, for the dashboard.
-import type { Run as EngineRun } from '@muster/workflow';
-import { ClusterError } from '@muster/base';
-import type { Listed, RunInfo } from '../wire/answers.ts';
-import { answerSoon } from './cluster.ts';
+// Lists and searches the workflows of a service, and shows one with its steps.
+import { ClusterError, messageOf } from '@muster/base';
+import type { ListedRun, Overview } from '@muster/workflow';
+import type { RunDetails, RunInfo, RunPage } from '../wire/runs.ts';
+import { runsPerPage } from '../wire/runs.ts';
 import type { ServiceCluster } from './cluster.ts';
+import { answerSoon } from './cluster.ts';
+import type { Workflows } from './run-actions.ts';
+import { resumptionOf } from './run-actions.ts';
+import { stepsOf } from './run-steps.ts';
 
-/** The most workflows whose steps are queried. */
-const maxRuns = 20;
+interface Asked {
+  readonly cluster: ServiceCluster | undefined;
+  readonly workflows?: Workflows | undefined;
+  readonly now: () => number;
+  readonly format: (message: string) => string;
+  readonly showJobData: boolean;
+}
 
-/** Lists the workflows, the newest first. `format` decides how much of an error is shown. */
-export async function runsOf(
-  cluster: ServiceCluster,
-  format: (message: string) => string,
-): Promise<Pick<Listed<RunInfo>, 'list' | 'more'>> {
-  const { listRuns, Run } = await import('@muster/workflow');
+/** A page of workflows, the newest first. Only the owners of running ones are asked, so a look loads no other. */
+export async function runPage(
+  { cluster, now }: Pick<Asked, 'cluster' | 'now'>,
+  query: URLSearchParams,
+): Promise<RunPage> {
+  const search = query.get('search')?.toLowerCase() ?? '';
+  const wanted = query.get('status') || undefined;
+  const start = runsPerPage * Math.max(0, (Number(query.get('page')) || 1) - 1);
+  const named = (cluster ? await allRuns(cluster) : []).filter(({ name }) => name.toLowerCase().includes(search));
+  const counts = new Map<string, number>();
+  for (const { status } of named) counts.set(status, (counts.get(status) ?? 0) + 1);
+  const found = named.filter(({ status }) => status === (wanted ?? status)).sort((a, b) => b.time - a.time);
+  const missing: { node: string; why: string }[] = [];
+  const present = async ({ name, status, by, time }: ListedRun): Promise<RunInfo> => {
+    try {
+      if (cluster && status === 'running') return { ...infoOf(await overviewOf(cluster, name)), time };
+    } catch (error) {
+      missing.push({ node: `the present status of ${name}`, why: messageOf(error) });
+    }
+    return { name, status, by, time };
+  };
+  const list = await Promise.all(found.slice(start, start + runsPerPage).map(present));
+  return { now: Math.round(now()), list, more: 0, missing, total: found.length, counts: Object.fromEntries(counts) };
+}
+
+/** One workflow, also if the list has missed it. */
+export async function runDetails(asked: Asked, query: URLSearchParams): Promise<RunDetails> {
+  const { cluster, workflows, format } = asked;
+  const name = query.get('name') ?? '';
+  const unknown = { name, status: 'unknown', by: '', steps: [], whyNot: {} };
+  if (cluster === undefined) return unknown;
+  const { EngineError, Run } = await import('@muster/workflow');
+  const overview = await overviewOf(cluster, name).catch((error: unknown) => {
+    const isBadName = error instanceof EngineError && error.code === 'bad_options';
+    if (!isBadName && !lacksEngine(error)) throw error;
+  });
+  if (overview === undefined || overview.status === 'unknown') return unknown;
+  const errors = await answerSoon(new Run(cluster, { run: name }).errors());
+  const resumption = await resumptionOf(cluster, workflows, overview).catch((error: unknown) => ({
+    whyNot: format(messageOf(error)),
+  }));
+  const whyNot = {
+    stop: overview.isHeld ? undefined : 'No process executes this workflow, so there is nothing to stop.',
+    resume: 'whyNot' in resumption ? resumption.whyNot : undefined,
+  };
+  return { ...infoOf(overview), ...stepsOf(overview, errors, asked), whyNot };
+}
+
+async function allRuns(cluster: ServiceCluster): Promise<ListedRun[]> {
+  const { listRuns } = await import('@muster/workflow');
   try {
-    const all = [...(await answerSoon(listRuns(cluster)))].sort((a, b) => b.time - a.time);
-    const list = await Promise.all(
-      all.slice(0, maxRuns).map(async ({ name, by, time }) => {
-        const about = { name, by, time };
-        try {
-          return { ...about, ...(await answerSoon(progressOf(new Run(cluster, { run: name }), format))) };
-        } catch (error) {
-          return { ...about, status: 'unreachable', percent: 0, steps: [], error: (error as Error).message };
-        }
-      }),
-    );
-    return { list, more: all.length - list.length };
+    return await answerSoon(listRuns(cluster));
   } catch (error) {
-    // No node has the jobs of the engine.
-    const { cause } = error as Error;
-    if (cause instanceof ClusterError && cause.code === 'unknown_job') return { list: [], more: 0 };
+    if (lacksEngine(error)) return [];
     throw error;
   }
 }
 
-async function progressOf(
-  run: EngineRun,
-  format: (message: string) => string,
-): Promise<Pick<RunInfo, 'status' | 'percent' | 'steps' | 'error'>> {
-  const { status, isHeld, view, completed } = await run.overview();
-  const steps = view?.steps ?? completed.map((step) => ({ name: step.name, state: 'done', percent: 100 }));
-  const percent = view?.percent ?? (status === 'completed' ? 100 : 0);
-  const last = status === 'failed' ? (await run.errors()).findLast(({ isDryRun }) => isDryRun !== true) : undefined;
-  const error = last && format(last.message);
-  return { percent, steps, status: status === 'running' && !isHeld ? 'interrupted' : status, error };
+async function overviewOf(cluster: ServiceCluster, run: string): Promise<Overview> {
+  const { Run } = await import('@muster/workflow');
+  return answerSoon(new Run(cluster, { run }).overview());
+}
+
+/** Whether the error says that no node has the jobs of the engine. */
+function lacksEngine(error: unknown): boolean {
+  const { cause } = error as Error;
+  return cause instanceof ClusterError && cause.code === 'unknown_job';
+}
+
+function infoOf({ name, status, isHeld, by, view, listed }: Overview): RunInfo {
+  const isRunning = status === 'running' && isHeld;
+  return {
+    name,
+    status: status === 'running' && !isHeld ? 'interrupted' : status,
+    by: listed?.by ?? by,
+    time: listed?.time,
+    percent: isRunning ? (view?.percent ?? 0) : undefined,
+  };
 }

@@ -6,7 +6,6 @@ import type { Source } from '../source.ts';
 import type { ServiceCluster } from './cluster.ts';
 import { objectServers } from './object-servers.ts';
 import { pipelinesOf } from './pipelines.ts';
-import { runsOf } from './runs.ts';
 import { topicsOf } from './topics.ts';
 
 const cluster = { metrics: () => ({ families: shared.collect() }) } as unknown as ServiceCluster;
@@ -48,15 +47,8 @@ describe('The object servers of a service', () => {
 
 describe('A view says how many it leaves out', () => {
   const names = Array.from({ length: 23 }, (_, index) => `name-${index}`);
-  const runs = names.map((name, time) => ({ name, time, by: 'ann' }));
-  const call = async (handler: string): Promise<unknown> =>
-    handler === 'runs' ? { is: 'value', value: runs } : Promise.reject(new Error('away'));
+  const call = (): Promise<unknown> => Promise.reject(new Error('away'));
   const service = { actor: () => ({ call }) } as unknown as ServiceCluster;
-
-  it('of the runs', async () => {
-    const { list, more } = await runsOf(service, String);
-    expect([list.length, list[0]?.name, more]).toEqual([20, 'name-22', 3]);
-  });
 
   it('of the pipelines, also of those that a node has not named', async () => {
     const answer = (keys: string[], more: number): object => ({

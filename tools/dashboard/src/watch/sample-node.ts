@@ -17,7 +17,7 @@ export function sampleNode(node: NodeWatch, now: number): NodeSample {
     ...loadOf(facts),
     busy: executors?.busy,
     most: executors?.most,
-    ...(ended && { done: node.done.count, failed: node.failed.count }),
+    ...(ended && lastMinuteOf(node)),
     memory: node.memory,
     cpu: node.cpu === undefined ? undefined : Math.round(100 * node.cpu) / 100,
     sessions,
@@ -26,6 +26,12 @@ export function sampleNode(node: NodeWatch, now: number): NodeSample {
     reloadFailure,
     uptime,
   };
+}
+
+/** A node's own counts reach back before the page was opened. Those of the watch cover its restarts, and nodes of 0.6. */
+function lastMinuteOf({ facts, done, failed }: NodeWatch): Pick<NodeSample, 'done' | 'failed'> {
+  const own = facts?.lastMinute;
+  return { done: Math.max(done.count, own?.done ?? 0), failed: Math.max(failed.count, own?.failed ?? 0) };
 }
 
 function stateOf({ facts, silence }: NodeWatch): NodeState {

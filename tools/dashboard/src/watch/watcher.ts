@@ -245,7 +245,8 @@ export class Watcher {
       ofQueues: queues?.problems,
       unlisted: this.#unlisted,
     });
-    const totals = totalsOf(nodes, queues?.waiting ?? 0);
+    const allFailed = facts.reduce((sum, { ended }) => sum + (ended?.failed ?? 0), 0);
+    const totals = { ...totalsOf(nodes, queues?.waiting ?? 0), allFailed };
     return { now: Math.round(now), level: worst(problems), problems, totals, nodes, unused: unusedAt(facts) };
   }
 }
@@ -260,7 +261,7 @@ function unusedAt(nodes: readonly NodeFacts[]): View[] {
   return features.filter((view) => !used.includes(view));
 }
 
-function totalsOf(nodes: readonly NodeSample[], queued: number): Totals {
+function totalsOf(nodes: readonly NodeSample[], queued: number): Omit<Totals, 'allFailed'> {
   const sum = (of: 'running' | 'waiting' | 'done' | 'failed' | 'busy' | 'most'): number =>
     nodes.reduce((all, node) => all + (node.state === 'lost' ? 0 : (node[of] ?? 0)), 0);
   return {

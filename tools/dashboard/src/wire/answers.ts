@@ -5,7 +5,7 @@ import type { ClusterLoad } from '@muster/coordinator';
 import type { RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import type { SeenJob } from '@muster/queue/client';
-import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
+import type { FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
 import type { ObjectServerCoreStats } from '@muster/store';
 
 /** Lists say how many entries they have left out, and which nodes did not answer. */
@@ -30,7 +30,6 @@ export interface OfNode<T> {
 /** A value with the name of the node that it came from. */
 export type At<T> = T & { readonly node: string };
 export type JobInfo = At<JobFacts>;
-export type ActorInfo = At<ActorFacts>;
 export type ObjectsInfo = At<ObjectFacts>;
 
 /** The details of one bar. */
@@ -123,29 +122,6 @@ export interface QueueInfo extends QueueStats {
 }
 
 export type { SeenJob };
-
-/** A step of a run. */
-export interface StepInfo {
-  readonly name: string;
-  readonly state: string;
-  readonly percent: number;
-  readonly node?: string | undefined;
-  readonly attempt?: number | undefined;
-  readonly text?: string | undefined;
-}
-
-export interface RunInfo {
-  readonly name: string;
-  /** `interrupted`: the process that has executed it is gone. */
-  readonly status: string;
-  readonly by: string;
-  /** Milliseconds since 1970. */
-  readonly time: number;
-  readonly percent: number;
-  readonly steps: readonly StepInfo[];
-  /** The last error. */
-  readonly error?: string | undefined;
-}
 
 /** A topic of `muster/stream` that the service sends to or reads. The numbers count from its start. */
 export interface TopicInfo {

@@ -78,6 +78,8 @@ export interface Totals {
   /** Of the last minute. */
   readonly done: number;
   readonly failed: number;
+  /** Failed attempts since the nodes were started. */
+  readonly allFailed: number;
   /** Busy executors, and how many there may be. */
   readonly busy: number;
   readonly most: number;

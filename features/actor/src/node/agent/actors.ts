@@ -13,6 +13,9 @@ import { SnapshotCommands } from './snapshots/snapshot-commands.ts';
 import type { Pin } from './snapshots/snapshots.ts';
 import { listFailed } from './reminders/failed-lists.ts';
 import type { WakeAnswer } from './reminders/schedule.ts';
+import type { ActorSearch, FoundActors } from './search/search.ts';
+import { joinFound, matcherOf } from './search/search.ts';
+import { searchStores } from './search/stored-actors.ts';
 import { ActorEvictor } from './actor-evictor.ts';
 import { isPinned, joinsActor, readAddress } from './address.ts';
 import { LogCommands } from './placement/log-commands.ts';
@@ -33,6 +36,7 @@ import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 //   reminders/   knows when a durable actor must wake or expire
 //   placement/   answers coordinators that look for a log, or move it
 //   copies/      shares actors and queues among the copies of a service
+//   search/      finds actors by name for operators
 //   archive/     reads and copies logs for operators
 
 /** A node's actors, as `ActorOwnership` sees them. */
@@ -111,6 +115,23 @@ export class Actors implements HandOver {
   facts(kind?: string): ActorFacts[] {
     const chosen = [...this.#live.values()].filter(({ info }) => kind === undefined || info.kind === kind);
     return chosen.map(({ facts }) => facts).sort((a, b) => b.waiting - a.waiting || b.running - a.running);
+  }
+
+  /** Finds actors for an operator, without starting any. */
+  async search(query: ActorSearch): Promise<FoundActors> {
+    const stored = query.after === undefined ? [] : await searchStores(this.#options, query);
+    return joinFound([this.searchMemory(query), ...stored], query);
+  }
+
+  /** Muster's own actors are listed only by their load, since operators know them as queues, workflows and pipelines. */
+  protected searchMemory(query: ActorSearch): FoundActors {
+    const matches = matcherOf(query);
+    const roles = [...this.#options.executors.jobs.values()].flatMap(({ actor }) => actor ?? []);
+    const hidden = new Set(
+      roles.filter(({ rules }) => rules.isOwn && query.after !== undefined).map(({ kind }) => kind),
+    );
+    const found = [...this.#live].filter(([name, { info }]) => matches(name) && !hidden.has(info.kind));
+    return joinFound([{ actors: found.map(([, { facts }]) => facts), more: 0 }], query);
   }
 
   /**

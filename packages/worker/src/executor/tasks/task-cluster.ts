@@ -55,7 +55,7 @@ export class TaskCluster {
           ? Promise.reject(ended(task))
           : whileRunning(task, host.ask(task, operation, payload), this.#open),
       finishes,
-      job: { isQueued: task.isBackground },
+      job: { isQueued: task.isBackground, queued: () => context.queued },
       drained: () => this.drained.signal,
       ending: () => context.signal,
       inherited: () => ({

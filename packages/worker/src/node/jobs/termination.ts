@@ -2,6 +2,7 @@ import type { Kill, Last, Message, Overdue, Reply } from '@muster/rexi';
 import { ClusterError, formatRef, graceAtEnd, largeMemory } from '@muster/rexi';
 import { soleMark } from '@muster/store';
 import type { Executor } from '../../contract/executor.ts';
+import { RecentCount } from '../recent-count.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Admission, AdmissionContext } from './admission.ts';
 import { maxWaiting } from './backpressure.ts';
@@ -48,6 +49,7 @@ const noticeMs = 5_000;
 export class Termination {
   /** Attempts that have succeeded since the start of the node. */
   done = 0;
+  readonly recentlyDone: RecentCount = new RecentCount();
   readonly #jobs: TerminationContext;
   readonly #killPolicy: KillPolicy;
   readonly #lateWork: LateWorkWatch;
@@ -365,6 +367,7 @@ export class Termination {
     table.delete(job);
     const succeeded = succeededOf(job);
     this.done += succeeded;
+    if (succeeded > 0) this.recentlyDone.add(this.#jobs.clock.now(), succeeded);
     if (succeeded > 0 && job.release === executors.jobsRelease)
       this.#jobs.exits.regressions.count(job.entry.name, succeeded, 0);
     history.ended(job);

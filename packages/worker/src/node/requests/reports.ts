@@ -43,6 +43,7 @@ export function nodeFacts(node: RequestedNode): NodeFacts {
       (one) => one !== undefined,
     ),
     ended: { done, failed: exits.failures.count },
+    lastMinute: { done: termination.recentlyDone.at(clock.now()), failed: exits.failures.recent.at(clock.now()) },
     ...(processes && {
       executors: {
         busy: processes.all.filter(({ state }) => state === 'busy').length,

@@ -10,6 +10,9 @@ import type { MessageListener } from '../life/message.ts';
 import type { Snapshot, Snapshots } from '../snapshots/snapshots.ts';
 import type { QueueOwner } from './queue-lease.ts';
 import { QueueLease } from './queue-lease.ts';
+import type { ActorSearch, FoundActors } from '../search/search.ts';
+import { joinFound } from '../search/search.ts';
+import { CopySearch } from './copy-search.ts';
 import { DeadlockDetector } from './deadlock-detector.ts';
 import type { Head } from './relay.ts';
 import { goesToFirstUser, ActorOwnership } from './actor-ownership.ts';
@@ -52,6 +55,14 @@ interface Waiting {
   at?: QueueOwner;
 }
 
+/** The parts with which a node shares actors other than queues. */
+interface Shared {
+  readonly ownership: ActorOwnership;
+  readonly channel: RelayChannel;
+  readonly router: Router;
+  readonly search: CopySearch;
+}
+
 const queueKey = 'queue';
 const codec = new ValueCodec();
 const queuePart = codec.pack({ actor: queueKey });
@@ -79,7 +90,7 @@ export class CopyActors extends Actors {
    * Inbound calls use this session, because a node starts no durable actor before a coordinator has brought the roster.
    */
   #session: SessionView | undefined;
-  #shared: { readonly ownership: ActorOwnership; readonly channel: RelayChannel; readonly router: Router } | undefined;
+  #shared: Shared | undefined;
   #isClosing = false;
   #left: Promise<void> | undefined;
 
@@ -138,7 +149,7 @@ export class CopyActors extends Actors {
       sequence: this.#sequence,
       beforeSending: (collect) => this.#openRelay()?.beforeSending(collect),
       others: () => ownership.others,
-      heard: (from, call) => router.heard(from, call),
+      heard: (from, call) => search.heard(from, call) || router.heard(from, call),
       broke: (...event) => router.broke(...event),
     });
     const router: Router = new Router({
@@ -150,7 +161,17 @@ export class CopyActors extends Actors {
       leave: (job) => super.leave(job),
       entryOf: (job) => executors.jobs.get(job) ?? commandEntry(job, executors.jobs.values()),
     });
-    this.#shared = { ownership, channel, router };
+    const search: CopySearch = new CopySearch({ clock, channel, inMemory: (query) => this.searchMemory(query) });
+    this.#shared = { ownership, channel, router, search };
+  }
+
+  /** Includes the actors in the memory of other copies, so that each copy gives the same list. */
+  override async search(query: ActorSearch): Promise<FoundActors> {
+    if (this.#shared === undefined) return super.search(query);
+    const { ownership, search } = this.#shared;
+    const members = [...ownership.membership.directory.members.values()];
+    const others = members.filter(({ copy }) => copy !== this.#options.copy);
+    return joinFound(await Promise.all([super.search(query), ...others.map((one) => search.ask(one, query))]), query);
   }
 
   #guarded(name: string, snapshot: Snapshot): Snapshot {

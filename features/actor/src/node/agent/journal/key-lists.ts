@@ -41,12 +41,8 @@ export class KeyLists {
     const all = this.#take(id) ?? (await keysOf(store, kind));
     const from = all.findIndex((key) => key > after);
     const some = from < 0 ? [] : all.slice(from, from + keysPerPage);
-    const keys: string[] = [];
-    for (let at = 0; at < some.length; at += maxReads) {
-      const part = some.slice(at, at + maxReads);
-      const ends = await Promise.all(part.map((key) => endIfBlank(store, `${kind}/${key}`)));
-      keys.push(...part.filter((_, n) => ends[n] === undefined));
-    }
+    const names = some.map((key) => `${kind}/${key}`);
+    const keys = (await withState(store, names)).map((name) => name.slice(kind.length + 1));
     if (from < 0 || from + keysPerPage >= all.length) return { keys };
     this.#keep(id, all.slice(from + keysPerPage));
     return { keys, next: { list, after: some.at(-1) as string } };
@@ -66,9 +62,25 @@ export class KeyLists {
 }
 
 async function keysOf(store: LogStore, kind: string): Promise<string[]> {
+  return (await namesIn(store, `${kind}/`)).map((name) => name.slice(kind.length + 1));
+}
+
+/** The sorted names of the logs that begin with `prefix`. @throws ClusterError `bad_options`; LogError */
+export async function namesIn(store: LogStore, prefix: string): Promise<string[]> {
   if (store.list === undefined)
     throw badOptions(`The log store "${store.name}" cannot list actors; it needs the method "list".`);
-  return (await store.list(`${kind}/`)).map((name) => name.slice(kind.length + 1)).sort();
+  return (await store.list(prefix)).sort();
+}
+
+/** Leaves out the actors that have recorded nothing, or were deleted. @throws LogError */
+export async function withState(store: LogStore, names: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (let at = 0; at < names.length; at += maxReads) {
+    const part = names.slice(at, at + maxReads);
+    const ends = await Promise.all(part.map((name) => endIfBlank(store, name)));
+    found.push(...part.filter((_, n) => ends[n] === undefined));
+  }
+  return found;
 }
 
 /** `blankEndOf` with one retry, since a log may be trimmed or removed while it is read. */

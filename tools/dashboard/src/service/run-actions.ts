@@ -1,0 +1,76 @@
+// Pauses, cancels and resumes workflows for an operator.
+import { badOptions } from '@muster/base';
+import { queuesAt } from '@muster/queue/client';
+import type { Engine, Overview } from '@muster/workflow';
+import type { ServiceCluster } from './cluster.ts';
+import { answerSoon } from './cluster.ts';
+
+/** Returns the engine of a workflow, with its steps registered. Undefined: the service does not define it. */
+export type Workflows = (name: string) => Definition | undefined | Promise<Definition | undefined>;
+
+type Definition = Pick<Engine, 'run' | 'execute'>;
+
+/** How a workflow can be resumed, or why it cannot. `resume` returns a sentence about the result. */
+type Resumption = { readonly resume: () => Promise<string> } | { readonly whyNot: string };
+
+/** Returns a sentence about the result. @throws ClusterError `bad_options`; EngineError */
+export async function actOnRun(
+  cluster: ServiceCluster,
+  workflows: Workflows | undefined,
+  { run: name, op }: Readonly<Record<string, unknown>>,
+): Promise<string> {
+  if (typeof name !== 'string' || (op !== 'pause' && op !== 'cancel' && op !== 'resume'))
+    throw badOptions('run must be the name of a workflow, and op must be pause, cancel or resume.');
+  const { Run } = await import('@muster/workflow');
+  const run = new Run(cluster, { run: name });
+  if (op === 'resume') {
+    const resumption = await resumptionOf(cluster, workflows, await answerSoon(run.overview()));
+    if ('whyNot' in resumption) throw badOptions(resumption.whyNot);
+    return resumption.resume();
+  }
+  await answerSoon(run[op]());
+  return op === 'pause' ? `${name} pauses when its running steps are completed.` : `${name} is being cancelled.`;
+}
+
+/** The queued job that has executed a workflow comes first: it outlives this process, and may have more to do afterwards. */
+export async function resumptionOf(
+  cluster: ServiceCluster,
+  workflows: Workflows | undefined,
+  { name, status, isHeld, listed }: Overview,
+): Promise<Resumption> {
+  if (status === 'unknown') return { whyNot: `There is no workflow "${name}".` };
+  if (status === 'completed') return { whyNot: 'This workflow is completed.' };
+  if (isHeld) return { whyNot: 'A process executes this workflow.' };
+  const byJob = listed?.job && (await resumptionByJob(cluster, listed.job));
+  if (byJob !== undefined) return byJob;
+  const engine = await workflows?.(name);
+  if (engine === undefined) {
+    const where = listed?.command === undefined ? 'execute it where it is defined' : `run: muster runs resume ${name}`;
+    return { whyNot: `The dashboard lacks the steps of this workflow. Give it the option workflows, or ${where}.` };
+  }
+  if (engine.run !== name) return { whyNot: `The option workflows has returned "${engine.run}" for "${name}".` };
+  const resume = async (): Promise<string> => {
+    const handle = engine.execute({ pauseBefore: listed?.pauseBefore });
+    // The page shows how it ends, from its log.
+    handle.done.catch(() => undefined);
+    await handle.accepted;
+    return `${name} continues in this service.`;
+  };
+  return { resume };
+}
+
+/** Undefined: the job is completed or removed. */
+async function resumptionByJob(
+  cluster: ServiceCluster,
+  { queue: name, id }: { readonly queue: string; readonly id: string },
+): Promise<Resumption | undefined> {
+  if (!queuesAt(cluster.nodes()).includes(name)) return undefined;
+  const queue = cluster.queue(name, { timeout: 3_000 });
+  const state = (await queue.get(id))?.state;
+  if (state === undefined || state === 'completed') return undefined;
+  if (state !== 'failed' && state !== 'cancelled')
+    return { whyNot: `Its job ${id} in the queue ${name} is ${state}, and continues it.` };
+  const resume = async (): Promise<string> =>
+    (await queue.retry(id)) ? `Its job in the queue ${name} is retried.` : 'Its job was retried or removed before.';
+  return { resume };
+}
