@@ -139,7 +139,7 @@ describe('The dashboard', () => {
     expect(await act({ op: 'pause' })).toBe(403);
     role = 'operator';
     expect([await act({ op: 'pause', queue: 'echo' }), await act({ op: 'retry' })]).toEqual([400, 400]);
-    expect([await act({ op: 'pause' }), await act({ op: 'retry', id })]).toEqual([200, 200]);
+    expect([await act({ op: 'pause' }), await act({ op: 'retry', id, state: 'failed' })]).toEqual([200, 200]);
     expect(await mails.stats()).toMatchObject({ isPaused: true, waiting: 1 });
     expect(await act({ op: 'resume' })).toBe(200);
     await page.close();
@@ -156,7 +156,7 @@ describe('The dashboard', () => {
         const section = page.getByRole('region', { name: 'uploads' });
         await section.getByText('cannot read seen.png').waitFor();
         expect(await section.textContent()).toContain('yearly');
-        expect([await section.getByRole('button').count(), complaints]).toEqual([0, []]);
+        expect([await section.getByRole('button', { disabled: false }).count(), complaints]).toEqual([0, []]);
         await section.getByRole('link', { name: 'broken' }).first().click();
         expect(await page.locator('.attempt').first().textContent()).toMatch(
           /Attempt on a .*failed.*seen\.png.*operated-queue\.mjs/s,

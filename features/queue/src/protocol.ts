@@ -224,10 +224,31 @@ export interface ListFilter {
   readonly key?: string | undefined;
 }
 
+/** A queue of 0.6 ignores these fields. */
+export interface SearchFilter extends ListFilter {
+  /** A part of the id or of the job's name, in any case, or the whole key. */
+  readonly search?: string | undefined;
+  /** A part of the key matches too. Only for those who may see keys. */
+  readonly searchesKeys?: boolean | undefined;
+}
+
+export interface ListQuestion extends SearchFilter {
+  readonly op: 'list';
+  readonly limit: number;
+  readonly newest?: boolean;
+  readonly after?: number;
+  /** Asks for a numbered page of the newest jobs: it leaves out this many. */
+  readonly skip?: number;
+}
+
 export interface ListPage {
   readonly jobs: readonly JobSummary[];
   /** For `after`. Undefined: that was all. */
   readonly next: number | undefined;
+  /** With `skip`: how many jobs match, the position of the newest one, and the job names that the queue knows. */
+  readonly total?: number;
+  readonly latest?: number | undefined;
+  readonly names?: readonly string[];
 }
 
 /** A schedule whose options were checked, except `cron` and `zone`. */
@@ -304,7 +325,7 @@ export type Question =
   /** Answered with whether nodes have jobs that need no further permission to begin. */
   | { readonly op: 'pause'; readonly isPaused: boolean }
   | { readonly op: 'stats' }
-  | ({ readonly op: 'list'; readonly limit: number; readonly newest?: boolean; readonly after?: number } & ListFilter);
+  | ListQuestion;
 
 /** How an attempt has ended. Nothing of it runs any more. */
 export type Outcome =

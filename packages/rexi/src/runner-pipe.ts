@@ -24,6 +24,15 @@ export interface QueueRequest {
   readonly queue: string;
   readonly id?: string | undefined;
   readonly state?: string | undefined;
+  /** A node of 0.6 refuses this field and the following ones. */
+  readonly job?: string | undefined;
+  readonly key?: string | undefined;
+  readonly search?: string | undefined;
+  /** The first is 1. */
+  readonly page?: number | undefined;
+  readonly ofSchedules?: boolean | undefined;
+  /** Asks for keys, arguments, results, progress and log lines too. Nodes give them only to operators. */
+  readonly withData?: boolean | undefined;
 }
 
 export interface RunnerSetup {

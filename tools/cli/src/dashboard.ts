@@ -1,12 +1,13 @@
 // `muster dashboard`: serves the page that shows the state of a cluster, or prints a line for its file of logins.
 
+import { orUndefined } from '@muster/base';
 import { readGiven } from '@muster/base/os';
 import { badUsage, choice, commaList, defined, group, option, toggle, type Given } from '@muster/base/cli';
 import type { Operator } from '@muster/coordinator';
 import { readSecret } from 'muster/internal';
 import { command, type Terminal } from './command.ts';
-import { looking, lookingFlags, operatorOf } from './looking.ts';
-import { located } from './whereabouts.ts';
+import { lookingFlags, operatorOf, proof } from './looking.ts';
+import { locatedAtAnyCopy } from './whereabouts.ts';
 
 const flags = {
   ...group('The page', {
@@ -18,6 +19,7 @@ const flags = {
   }),
   ...group('Access to the page', {
     'operator-key': option('FILE', 'with this key, the page can also kill, drain, reload and set log levels'),
+    'show-job-data': toggle('shows the arguments, results, progress and log lines of jobs to observers too'),
     login: option('FILE', 'who may log in, a line each; required beyond loopback'),
     role: option('ROLE', 'for login: observer or operator', choice(['observer', 'operator']), 'observer'),
     'proxy-checks-logins': toggle('a proxy has the login: no token is needed, not even by accounts of this machine'),
@@ -44,38 +46,82 @@ export const dashboard = command({
   takesPositionals: true,
   async run(args, terminal) {
     const [word, name, ...more] = args.words;
-    if (word === undefined) return serve(located(args), terminal);
+    if (word === undefined) return serve(args, terminal);
     if (word !== 'login' || name === undefined || more.length > 0)
       throw badUsage(`Unknown words ${JSON.stringify(args.words.join(' '))}; there is "login NAME" (see --help).`);
     return login(name, args, terminal);
   },
 });
 
-async function serve(args: Arguments, terminal: Terminal): Promise<number> {
+/** How often the command looks whether the service has other nodes, in ms. */
+const followMs = 1_000;
+
+async function serve(given: Arguments, terminal: Terminal): Promise<number> {
   const { serveDashboard } = await import('@muster/dashboard');
-  return looking(args, 'observer', terminal, async (observer) => {
-    await using operator = actor(args);
+  let handles = handlesOf(locate(given));
+  try {
+    const { args } = handles;
     const { listen, 'public-url': publicUrl, grafana } = args;
+    const operator = handles.operator && current(() => handles.operator as Operator);
     await using server = await serveDashboard({
-      observer,
+      observer: current(() => handles.observer),
       ...defined({ operator, listen, publicUrl, grafana, logins: fileOf(args, 'login'), tls: httpsOf(args) }),
       hosts: args.host?.map((name) => name.trim()) ?? [],
       proxyChecksLogins: args['proxy-checks-logins'],
+      showJobData: args['show-job-data'],
       always: args.always,
     });
     terminal.out(
       `The dashboard is at ${publicUrl === undefined ? server.url : publicUrl + new URL(server.url).search}\n`,
     );
-    while (!terminal.end.aborted) await terminal.pause(2 ** 30);
+    while (!terminal.end.aborted) {
+      await terminal.pause(followMs);
+      const former = handles;
+      // While no service runs, the page shows that its nodes are lost.
+      handles = orUndefined(() => followed(former, locate(given))) ?? former;
+      if (handles !== former) await close(former);
+    }
     return 0;
-  });
+  } finally {
+    await close(handles);
+  }
 }
 
-/** A second handle, with the key of an operator. */
-function actor(args: Arguments): Operator | undefined {
+// oxlint-disable-next-line no-restricted-globals -- the environment may name nodes and certificates
+const locate = (args: Arguments): Arguments => locatedAtAnyCopy(args, process.env);
+
+interface Handles {
+  readonly args: Arguments;
+  readonly observer: Operator;
+  readonly operator: Operator | undefined;
+}
+
+function handlesOf(args: Arguments): Handles {
+  // Nodes give the data of jobs only to operators, and the secret proves any role.
+  const role = args['show-job-data'] && args.secret !== undefined ? 'operator' : 'observer';
   const file = args['operator-key'];
-  if (file === undefined) return undefined;
-  return operatorOf(args, { roleKey: readSecret(file), secretFile: file, role: 'operator' });
+  const key = file === undefined ? undefined : { roleKey: readSecret(file), secretFile: file };
+  const operator = key && operatorOf(args, { ...key, role: 'operator' });
+  return { args, operator, observer: operatorOf(args, proof(args, role)) };
+}
+
+/** A service that has restarted has other ports and another secret. */
+function followed(handles: Handles, args: Arguments): Handles {
+  return args.nodes === handles.args.nodes && args.secret === handles.args.secret ? handles : handlesOf(args);
+}
+
+async function close({ observer, operator }: Handles): Promise<void> {
+  await Promise.all([observer.close(), operator?.close()]);
+}
+
+/** A handle whose methods are those of the present one. */
+function current(present: () => Operator): Operator {
+  return new Proxy(present(), {
+    get(_, name) {
+      const member: unknown = Reflect.get(present(), name);
+      return typeof member === 'function' ? (member.bind(present()) as unknown) : member;
+    },
+  });
 }
 
 async function login(name: string, args: Arguments, terminal: Terminal): Promise<number> {

@@ -154,7 +154,7 @@ function nameIn(cert: string): string | undefined {
 type Proof = Pick<OperateOptions, 'secret' | 'secretFile' | 'roleKey' | 'role'>;
 
 /** The credentials for a role, from --secret or --role-key. An operator's key may also observe, but not the reverse. */
-function proof(args: Arguments, role: OperatingRole): Proof {
+export function proof(args: Arguments, role: OperatingRole): Proof {
   const [secretFile, keyFile] = [args.secret, args['role-key']];
   if (secretFile !== undefined && keyFile !== undefined)
     throw badUsage('--secret and --role-key: give one of the two.');

@@ -92,10 +92,13 @@ export function located<Arguments extends Locations>(
 }
 
 /** Like `located`, for commands that call jobs or use state. Any copy of a service will do for them, since all have the same database. */
-export function locatedAtAnyCopy<Arguments extends Locations>(args: Arguments): Arguments {
+export function locatedAtAnyCopy<Arguments extends Locations>(
+  args: Arguments,
+  env: NodeJS.ProcessEnv = asCoordinator(process.env),
+): Arguments {
   const [first, ...others] = args.nodes || process.env['MUSTER_NODES'] ? [] : localClusters();
   const areCopies = first?.database !== undefined && others.every(({ database }) => database === first.database);
-  return located(args, runningDev() ?? (areCopies ? first : undefined), asCoordinator(process.env));
+  return located(args, runningDev() ?? (areCopies ? first : undefined), env);
 }
 
 /**

@@ -2,6 +2,7 @@
 
 const whole = new Intl.NumberFormat('en-US');
 const short = new Intl.NumberFormat('en-US', { notation: 'compact', maximumFractionDigits: 1 });
+const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'short', timeStyle: 'medium' });
 
 export function count(value: number): string {
   return whole.format(Math.round(value));
@@ -19,6 +20,11 @@ export function time(ms: number): string {
   if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min`;
   if (ms < 86_400_000 * 2) return `${Math.floor(ms / 3_600_000)} h`;
   return `${Math.floor(ms / 86_400_000)} d`;
+}
+
+/** The date and time of day, from milliseconds since 1970. */
+export function moment(at: number): string {
+  return dateAndTime.format(at);
 }
 
 export function bytes(value: number): string {

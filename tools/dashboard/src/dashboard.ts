@@ -97,7 +97,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const now = (): number => clock.now();
   const requests = new Requests(cluster, now);
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
-  const queues = new QueueHistory({ source, cluster, now, format, nodes: () => watcher.facts });
+  const queues = new QueueHistory({ source, operator, cluster, now, format, nodes: () => watcher.facts });
   const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });
   const answers = new PageAnswers({ source, watcher, requests, queues, cluster, workflows, now, format, showJobData });
   const about = {

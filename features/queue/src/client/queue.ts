@@ -453,6 +453,11 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     return this.#ask({ op: 'stats' });
   }
 
+  /** For the dashboard, whose questions users have no method for. @internal */
+  ask<Answer>(question: Question): Promise<Answer> {
+    return this.#ask(question);
+  }
+
   async #ask<Answer>(question: Question): Promise<Answer> {
     return (await this.#link.send('ask', question, 'id' in question ? { id: question.id } : {})) as Answer;
   }

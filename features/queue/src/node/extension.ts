@@ -2,13 +2,25 @@
 import { ClusterError, isQueuedPart } from '@muster/rexi';
 import type { ActorExtension } from '@muster/actor/node';
 import type { Extension, Job, NodeParts } from '@muster/worker/extension';
-import { aText, fieldsOf, refusesLogs } from '@muster/worker/extension';
+import { aSwitch, aText, fieldsOf, refusesLogs, whole } from '@muster/worker/extension';
 import { queueKinds } from './kinds.ts';
 import { QueueGate } from './queue-gate.ts';
 import type { QueueRunner, RunnerOptions } from './queue-runner.ts';
 
 /** The share of a drain in which queued jobs may finish. The rest is for moving logs. */
 const drainShare = 2 / 3;
+
+const requestFields = {
+  queue: aText,
+  id: aText,
+  state: aText,
+  job: aText,
+  key: aText,
+  search: aText,
+  page: whole(1, Number.MAX_SAFE_INTEGER),
+  ofSchedules: aSwitch,
+  withData: aSwitch,
+};
 
 const isOfQueue = ({ task }: Job): boolean => task.ofQueue === true || isQueuedPart(task.shard);
 
@@ -28,8 +40,9 @@ export class QueueExtension implements Extension {
   #isLeaving = false;
 
   readonly requests: NonNullable<Extension['requests']> = {
-    'node-queue': (_peer, read) => {
-      const question = { queue: '', ...fieldsOf(read(), { queue: aText, id: aText, state: aText }) };
+    'node-queue': ({ role }, read) => {
+      const asked = fieldsOf(read(), requestFields);
+      const question = { queue: '', ...asked, withData: asked.withData === true && role === 'operator' };
       if (this.#runner?.serves(question.queue) === true) return this.#runner.look(question);
       throw new ClusterError('unavailable', `This node does not work off a queue "${question.queue}".`);
     },

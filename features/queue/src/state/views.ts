@@ -1,7 +1,15 @@
 // Builds the summaries, details and pages that clients get of a queue's jobs. Nothing here changes the table.
 import { hasAttachments } from '@muster/rexi';
 import { inlineBytes, messageBytes } from '../protocol.ts';
-import type { FinishedAnswer, JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
+import type {
+  FinishedAnswer,
+  JobState,
+  JobSummary,
+  ListPage,
+  ListQuestion,
+  PackedInfo,
+  Question,
+} from '../protocol.ts';
 import { isDelayed, isStored, type Job, type Kept } from './job.ts';
 import type { Table } from './table.ts';
 
@@ -75,14 +83,25 @@ const maxErrorBytes = 24_000;
 export const maxPage = 500;
 
 /** Jobs in the order in which they were added, or have finished. A job that finishes between two pages may be on both. */
-export function pageOf(table: Table, question: Extract<Question, { op: 'list' }>, now: number): ListPage {
-  const { state, job: name, key, newest = false, after = newest ? Infinity : 0 } = question;
+export function pageOf(table: Table, question: ListQuestion, now: number): ListPage {
+  const { state, job: name, key, skip, searchesKeys = false, newest = false, after = newest ? Infinity : 0 } = question;
   const limit = Math.min(question.limit, maxPage);
+  const part = question.search?.toLowerCase() ?? '';
+  const has = (text = ''): boolean => text.toLowerCase().includes(part);
+  const isFound = (job: Job): boolean =>
+    has(job.id) || has(job.name) || (searchesKeys ? has(job.key) : job.key === question.search);
   const fits = (job: Job): boolean =>
     (newest ? job.serial < after : job.serial > after) &&
     (name === undefined || job.name === name) &&
     (key === undefined || job.key === key) &&
-    (state === undefined || stateOf(job, now) === state);
+    (state === undefined || stateOf(job, now) === state) &&
+    (part === '' || isFound(job));
+  if (skip !== undefined) {
+    const all = jobsIn(table, state).flatMap((jobs) => firstOf(jobs, fits, Infinity));
+    all.sort((a, b) => b.serial - a.serial);
+    const jobs = all.slice(skip, skip + limit).map((job) => summaryOf(job, now));
+    return { jobs, next: undefined, total: all.length, latest: all[0]?.serial, names: [...table.names].sort() };
+  }
   const found = jobsIn(table, state).flatMap((jobs) =>
     newest ? lastOf(jobs, fits, limit) : firstOf(jobs, fits, limit),
   );

@@ -5,6 +5,7 @@
  * The table `operations` comes first, then the `…Facts` that nodes report, then the types of each operation's arguments
  * (`OperationTakes`) and answer (`OperationAnswers`).
  */
+import type { QueueRequest } from '../runner-pipe.ts';
 import type { Trace } from '@muster/base';
 import type { FailedMessage, FailedMessageCommand } from './failed-messages.ts';
 import type { Role } from '../seams.ts';
@@ -186,10 +187,10 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
   'node-queue': {
     from: people,
     changes: false,
-    says: 'A queue that the node works off, without the keys and values of its jobs.',
+    says: 'A queue that the node works off. Only an operator that asks `withData` gets the keys and values of its jobs.',
     takes:
-      '`{queue, id?, state?}`: one job with its attempts, or the newest 100 of a state; with neither, the counts and ten failed jobs',
-    answers: '`{stats?, jobs}`',
+      '`{queue, id?, state?, job?, key?, search?, page?, ofSchedules?, withData?}`: one job with its attempts, or a page of 100 jobs or schedules; with only `queue`, the counts and ten failed jobs',
+    answers: '`{stats?, scheduled?, jobs, total?, latest?, names?}`',
   },
   'node-tree': {
     from: people,
@@ -427,7 +428,7 @@ export interface OperationTakes {
     { readonly limit?: number; readonly kind?: string; readonly search?: string; readonly after?: string } | undefined;
   'node-failed-messages': { readonly limit?: number; readonly kind?: string; readonly key?: string } | undefined;
   'node-objects': { readonly limit?: number } | undefined;
-  'node-queue': { readonly queue: string; readonly id?: string | undefined; readonly state?: string | undefined };
+  'node-queue': QueueRequest;
   'node-tree': undefined;
   kill: KillOrder;
   'resolve-failed': FailedMessageCommand & { readonly kind: string; readonly key: string };

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { moment } from '../format.ts';
 import { cutOffAt } from '../state/server.ts';
 import { staleSince } from '../state/use-answer.ts';
 
@@ -6,7 +7,7 @@ import { staleSince } from '../state/use-answer.ts';
 export function Stale(): JSX.Element | null {
   const since = cutOffAt.value ?? staleSince.value;
   if (since === undefined) return null;
-  const when = new Date(since).toLocaleString();
+  const when = moment(since);
   return (
     <p class="warning stale" role="alert">
       {cutOffAt.value === undefined

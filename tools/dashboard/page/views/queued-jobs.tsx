@@ -1,86 +1,97 @@
-// The view of one queue's jobs, and the table columns and action buttons that it shares with the view of all queues.
+// The view of one queue: a page of its jobs or schedules, with filters, and buttons for all jobs that match.
 
 import type { JSX } from 'preact';
-import type { Listed, SeenJob } from '../../src/wire/answers.ts';
-import { time } from '../format.ts';
-import { give, refusalOf } from '../parts/dialog.tsx';
+import { jobStates } from '../../src/wire/actions.ts';
+import type { QueueOverview } from '../../src/wire/answers.ts';
+import { count, many } from '../format.ts';
+import { pageNumber, Pager, Search } from '../parts/filters.tsx';
 import { Frame } from '../parts/frame.tsx';
-import { Table, type Column } from '../parts/table.tsx';
-import { linkTo } from '../state/place.ts';
+import { BulkActions, PauseActions } from '../parts/queue-actions.tsx';
+import { JobTable, QueueMarks, ScheduleTable } from '../parts/queue-parts.tsx';
+import { filter, linkTo, linkWith, setFilters } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
-const states = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'];
+const pageSize = 100;
 
-/** Whether the visitor may change queues. Only a service can send commands to a queue. */
-export const mayChange = (): boolean => refusalOf('queue') === undefined;
-
-/** The newest jobs of a state, or one job with its attempts, progress and log. */
-export function QueuedJobs({ queue, query }: { readonly queue: string; readonly query: URLSearchParams }): JSX.Element {
-  const asked = useAnswer<Listed<SeenJob>>('queued-jobs', { ...Object.fromEntries(query), queue }, 2_000);
-  const jobs = asked.value?.list;
-  const { progress, logs = [] } = jobs?.[0] ?? {};
-  const title = query.has('id') ? `A job of ${queue}` : `The newest ${query.get('state') ?? 'failed'} jobs of ${queue}`;
-  const links = states.map((state) => (
-    <a key={state} href={linkTo('queues', queue, { state })}>
-      {state}
-    </a>
-  ));
+export function QueuedJobs({ queue }: { readonly queue: string }): JSX.Element {
+  const show = filter('show');
+  const selection = { queue, state: filter('state'), job: filter('job'), key: filter('key'), search: filter('search') };
+  const asked = useAnswer<QueueOverview>('queued-jobs', { ...selection, show, page: String(pageNumber()) }, 2_000);
+  const { jobs = [], stats, total, names = [], latest } = asked.value ?? {};
+  const isOfSchedules = show === 'schedules';
+  const rows = isOfSchedules ? (stats?.schedules ?? []) : jobs;
+  const thing = isOfSchedules ? 'schedule' : 'job';
   return (
-    <Frame title={title} tools={links} asked={asked}>
-      {jobs?.length === 0 && <p class="empty">The queue has no such job.</p>}
-      {jobs?.[0] && <Table rows={jobs} keyOf={({ id }) => id} columns={jobColumns(queue, 'Job')} />}
-      {jobs?.[0]?.attempts?.map(({ node, startedAt, endedAt, outcome, error }, at) => (
-        <section key={at} class="attempt">
-          <h2>
-            Attempt on {node} at {new Date(startedAt).toLocaleString()}:{' '}
-            {endedAt === undefined ? 'running' : `${outcome} after ${time(endedAt - startedAt)}`}
-          </h2>
-          {error && (
-            <pre>{error.stack?.includes(error.message) ? error.stack : `${error.message}\n${error.stack ?? ''}`}</pre>
-          )}
-        </section>
-      ))}
-      {progress !== undefined && (
-        <section class="attempt">
-          <h2>Progress</h2>
-          <pre>{progress}</pre>
-        </section>
+    <Frame
+      title={`Queue ${queue}`}
+      tools={
+        stats && (
+          <>
+            <QueueMarks {...stats} />
+            <PauseActions queue={queue} stats={stats} />
+          </>
+        )
+      }
+      asked={asked}
+    >
+      <Tabs queue={queue} overview={asked.value} />
+      <div class="filters">
+        <Search label={`Search ${thing}s`} placeholder={isOfSchedules ? 'Name or job' : 'ID, job or key'} />
+        {!isOfSchedules && (
+          <>
+            <JobChoice names={names} />
+            <Search name="key" label="Key" placeholder="Exact key" />
+            <BulkActions selection={{ ...selection, latest }} total={asked.isCurrent ? total : undefined} />
+          </>
+        )}
+      </div>
+      {total !== undefined && (
+        <p class="hint">
+          {many(total, thing)}, {isOfSchedules ? 'the next' : 'the newest'} first
+        </p>
       )}
-      {logs.length > 0 && (
-        <section class="attempt">
-          <h2>Log</h2>
-          <pre>{logs.map(({ at, text }) => `${new Date(at).toLocaleTimeString()}  ${text}`).join('\n')}</pre>
-        </section>
-      )}
+      {asked.value && asked.isCurrent && rows.length === 0 && <p class="empty">There is no such {thing}.</p>}
+      {jobs.length > 0 && <JobTable queue={queue} jobs={jobs} />}
+      {stats?.schedules[0] && <ScheduleTable queue={queue} schedules={stats.schedules} />}
+      {total !== undefined && <Pager total={total} size={pageSize} />}
     </Frame>
   );
 }
 
-export function jobColumns(queue: string, title: string): Column<SeenJob>[] {
-  const action = ({ id, job, state }: SeenJob): JSX.Element | false =>
-    state === 'delayed' ? (
-      <Ask queue={queue} op="run-now" id={id} button="Run" what={`${job} now`} effect="Its delay ends." />
-    ) : (
-      (state === 'failed' || state === 'cancelled') && (
-        <Ask queue={queue} op="retry" id={id} button="Retry" what={job} effect="The job gets all its attempts again." />
-      )
-    );
-  return [
-    { name: title, cell: ({ id, job }) => <a href={linkTo('queues', queue, { id })}>{job}</a> },
-    { name: 'State', cell: ({ state }) => state },
-    { name: 'Error', cell: ({ error }) => <span class="bad reason">{error}</span> },
-    { name: 'Ended or due', isExtra: true, cell: ({ endedAt, runAt }) => new Date(endedAt ?? runAt).toLocaleString() },
-    { name: 'ID', isExtra: true, cell: ({ id }) => <code>{id}</code> },
-    ...(mayChange() ? [{ name: 'Action', cell: action }] : []),
-  ];
+function Tabs({
+  queue,
+  overview,
+}: {
+  readonly queue: string;
+  readonly overview: QueueOverview | undefined;
+}): JSX.Element {
+  const { stats, scheduled } = overview ?? {};
+  const current = filter('show') || filter('state') || 'all';
+  const tab = (name: string, href: string, size?: number): JSX.Element => (
+    <a key={name} href={href} aria-current={name === current ? 'true' : undefined}>
+      {name} {size !== undefined && <small>{count(size)}</small>}
+    </a>
+  );
+  const ofState = (state: string): string =>
+    current === 'schedules' ? linkTo('queues', queue, { state }) : linkWith({ state });
+  return (
+    <p class="tabs">
+      {tab('all', ofState(''))}
+      {jobStates.map((state) => tab(state, ofState(state), stats?.[state]))}
+      {tab('schedules', linkTo('queues', queue, { show: 'schedules' }), scheduled)}
+    </p>
+  );
 }
 
-type AskProps = Readonly<Record<'queue' | 'op' | 'button' | 'what' | 'effect', string>> & {
-  readonly id?: string;
-  readonly hits?: number;
-};
-
-export function Ask({ button, what, effect, hits = 1, ...fields }: AskProps): JSX.Element {
-  const ask = (): void => give({ action: 'queue', fields, title: `${button} ${what}?`, effect, button, hits });
-  return <button onClick={ask}>{button} …</button>;
+function JobChoice({ names }: { readonly names: readonly string[] }): JSX.Element {
+  const chosen = filter('job');
+  return (
+    <select aria-label="Job name" value={chosen} onChange={(event) => setFilters({ job: event.currentTarget.value })}>
+      {[...new Set(['', ...names, chosen])].map((name) => (
+        <option key={name} value={name}>
+          {name || 'All job names'}
+        </option>
+      ))}
+    </select>
+  );
 }

@@ -5,12 +5,14 @@ import type { JSX } from 'preact';
 import type { Listed, QueueInfo } from '../../src/wire/answers.ts';
 import { brief, count, many, time } from '../format.ts';
 import { Frame } from '../parts/frame.tsx';
-import { More, Rest } from '../parts/listing.tsx';
+import { Rest } from '../parts/listing.tsx';
 import { Chart } from '../parts/numbers.tsx';
-import { Table } from '../parts/table.tsx';
-import { linkTo, place } from '../state/place.ts';
+import { BulkActions, PauseActions } from '../parts/queue-actions.tsx';
+import { JobTable, QueueMarks, ScheduleTable } from '../parts/queue-parts.tsx';
+import { filter, linkTo, place } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
-import { Ask, jobColumns, mayChange, QueuedJobs } from './queued-jobs.tsx';
+import { QueuedJob } from './queued-job.tsx';
+import { QueuedJobs } from './queued-jobs.tsx';
 
 const cards = [
   ['Waiting', 'waiting'],
@@ -19,21 +21,32 @@ const cards = [
   ['Failed', 'failed'],
 ] as const;
 
-/** Shows all queues, or the jobs of the queue that the address names. */
+/** Shows all queues, or the queue or job that the address names. */
 export function Queues(): JSX.Element {
-  const { name, query } = place.value;
-  return name === '' ? <AllQueues /> : <QueuedJobs key={String(query)} queue={name} query={query} />;
+  const { name } = place.value;
+  const id = filter('id');
+  if (name === '') return <AllQueues />;
+  return id === '' ? <QueuedJobs queue={name} /> : <QueuedJob key={id} queue={name} id={id} />;
 }
 
 function AllQueues(): JSX.Element {
-  const asked = useAnswer<Listed<QueueInfo>>('queues', {}, 2_000);
+  const asked = useAnswer<Listed<QueueInfo> & { readonly others: readonly string[] }>('queues', {}, 2_000);
   const { value } = asked;
   return (
-    <Frame title="Queues" hint="Background jobs. Open one for its attempts and stacks." panel="queues" asked={asked}>
+    <Frame title="Queues" hint="Background jobs. Open a queue to search its jobs." panel="queues" asked={asked}>
       {value?.list.length === 0 && value.missing.length === 0 && <p class="empty">No node has a queue.</p>}
       {value?.list.map((queue) => (
         <Queue key={queue.name} {...queue} />
       ))}
+      {value?.others[0] && (
+        <p class="tabs">
+          {value.others.map((name) => (
+            <a key={name} href={linkTo('queues', name)}>
+              {name}
+            </a>
+          ))}
+        </p>
+      )}
       <Rest of={value} />
     </Frame>
   );
@@ -50,12 +63,15 @@ function Queue(queue: QueueInfo): JSX.Element {
   return (
     <section class="queue" aria-label={name}>
       <header>
-        <h2>{name}</h2>
-        {isPaused && <span class="state warn">paused</span>}
-        {queue.isTemporary && <span class="state warn">temporary</span>}
-        {queue.renamedTo && <span class="state">renamed to {queue.renamedTo}</span>}
+        <h2>
+          <a href={linkTo('queues', name)}>{name}</a>
+        </h2>
+        <QueueMarks {...queue} />
         <p class="hint">{facts.filter(Boolean).join(', ')}</p>
-        {mayChange() && <Buttons {...queue} />}
+        <div class="tools">
+          <BulkActions selection={{ queue: name, state: 'failed' }} total={queue.failed} only={['retry']} />
+          <PauseActions queue={name} stats={queue} />
+        </div>
       </header>
       {queue.inboxError && <p class="warning">Its inbox cannot be read: {queue.inboxError}</p>}
       {!isPaused && !queue.renamedTo && unserved.length > 0 && (
@@ -72,40 +88,14 @@ function Queue(queue: QueueInfo): JSX.Element {
           </figure>
         ))}
       </div>
-      {failures.length > 0 && (
-        <Table rows={failures} keyOf={({ id }) => id} columns={jobColumns(name, 'Failed lately')} />
+      {failures.length > 0 && <JobTable queue={name} jobs={failures} title="Failed lately" />}
+      {queue.failed > failures.length && (
+        <a href={linkTo('queues', name, { state: 'failed' })}>All {count(queue.failed)} failed jobs</a>
       )}
-      {failures.length > 0 && <More left={queue.failed - failures.length} />}
-      {schedules.length > 0 && (
-        <Table
-          rows={schedules}
-          keyOf={(schedule) => schedule.name}
-          columns={[
-            { name: 'Schedule', cell: (schedule) => <strong>{schedule.name}</strong> },
-            { name: 'Job', cell: ({ job }) => job },
-            {
-              name: 'Next',
-              cell: ({ nextAt }) => (nextAt === undefined ? 'never' : new Date(nextAt).toLocaleString()),
-            },
-          ]}
-        />
+      {schedules.length > 0 && <ScheduleTable queue={name} schedules={schedules} />}
+      {queue.scheduled > schedules.length && (
+        <a href={linkTo('queues', name, { show: 'schedules' })}>All {count(queue.scheduled)} schedules</a>
       )}
     </section>
-  );
-}
-
-function Buttons({ name, isPaused, failed }: QueueInfo): JSX.Element {
-  const all = `Each of ${many(failed, 'failed job')} gets all its attempts again.`;
-  return (
-    <div class="tools">
-      {failed > 0 && (
-        <Ask queue={name} op="retry-all" button="Retry all" what={`of ${name}`} effect={all} hits={failed} />
-      )}
-      {isPaused ? (
-        <Ask queue={name} op="resume" button="Resume" what={name} effect="Its jobs start again." />
-      ) : (
-        <Ask queue={name} op="pause" button="Pause" what={name} effect="No job starts. Running ones go on." />
-      )}
-    </div>
   );
 }

@@ -2,11 +2,11 @@
 
 import { many } from '@muster/base/text';
 import type { NodeFailure } from '@muster/coordinator';
-import { queuesAt } from '@muster/queue/client';
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
 import type { ServiceCluster } from '../service/cluster.ts';
 import { actOnRun, type Workflows } from '../service/run-actions.ts';
+import { changeQueue } from '../service/queue-actions.ts';
 import type { Actions } from '../source.ts';
 import type { Done } from '../wire/answers.ts';
 import { isOfNodes, type NodeAction, type Refusals } from '../wire/actions.ts';
@@ -53,21 +53,7 @@ const ofNodes: Readonly<Record<NodeAction, Action<Actions>>> = {
 
 const ofService: Readonly<Record<string, Action<ServiceCluster>>> = {
   run: (cluster, fields, _by, workflows) => actOnRun(cluster, workflows, fields),
-  async queue(cluster, { queue: name, op, id }) {
-    if (typeof name !== 'string' || !queuesAt(cluster.nodes()).includes(name))
-      throw new WrongAction(
-        `queue must be the name of a queue that this service reaches; got ${JSON.stringify(name)}.`,
-      );
-    const queue = cluster.queue(name, { timeout: 10_000 });
-    if (op === 'pause') return queue.pause().then(() => `No job of ${name} starts until you resume it.`);
-    if (op === 'resume') return queue.resume().then(() => `Jobs of ${name} start again.`);
-    if (op === 'retry-all') return `${jobs(await queue.retryAll())} retried.`;
-    if (op === 'run-now' && typeof id === 'string')
-      return (await queue.runNow(id)) ? 'The job is due now.' : 'The job is no longer delayed.';
-    if (op !== 'retry' || typeof id !== 'string')
-      throw new WrongAction('op must be pause, resume, retry-all, or retry or run-now with an id.');
-    return (await queue.retry(id)) ? '1 job retried.' : 'The job was retried or removed before.';
-  },
+  queue: changeQueue,
 };
 
 /** Thrown if the page sends an action with invalid fields. */

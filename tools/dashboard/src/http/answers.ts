@@ -52,10 +52,7 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   sessions: async (asked, query) => ofNode(await asked.source.sessions({ limit: maxShown, ...only(asked, query) })),
   config: async (asked, query) => ofNode(await asked.source.config(only(asked, query))),
   queues: async ({ queues, now }) => ({ ...complete(now, []), ...(await queues.read()) }),
-  'queued-jobs': async ({ queues, now }, query) => {
-    const { queue = '', id, state } = Object.fromEntries(query);
-    return complete(now, await queues.jobs({ queue, id, state }));
-  },
+  'queued-jobs': ({ queues, showJobData }, query) => queues.jobs(query, showJobData),
   // Of the service that shows the page.
   load: ({ cluster }) => cluster?.load ?? {},
   requests: ({ requests, now }) => complete(now, requests.list),

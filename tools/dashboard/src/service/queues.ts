@@ -1,9 +1,11 @@
 // Supplies the dashboard's view of queues: their counts, their jobs, and their problems.
+import { badOptions, defined } from '@muster/base';
 import type { Operator } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
-import { overviewOf, queuesAt, type QueueOverview, type SeenJob } from '@muster/queue/client';
+import { overviewOf, queuesAt, type Queue, type QueueOverview, type SeenJob } from '@muster/queue/client';
 import { aboutFormerQueue, type NodeFacts, type QueueRequest } from '@muster/rexi';
-import type { Source } from '../source.ts';
+import type { Actions, Source } from '../source.ts';
+import { jobStates } from '../wire/actions.ts';
 import type { Listed, Missing, QueueInfo } from '../wire/answers.ts';
 import type { Problem } from '../wire/events.ts';
 import type { ServiceCluster } from './cluster.ts';
@@ -11,6 +13,8 @@ import { LastHour } from '../last-hour.ts';
 
 /** The most queues that are queried, to limit the load that a page causes. */
 const maxQueues = 20;
+/** The characters of an error that a list shows. */
+const maxListedError = 500;
 const timeout = 3_000;
 /** How long the overview reuses the counts, in ms. */
 const freshMs = 2_000;
@@ -18,6 +22,8 @@ const drawn = ['waiting', 'delayed', 'running', 'failed'] as const;
 
 interface QueueHistoryOptions {
   readonly source: Source;
+  /** Outside a service, the data of jobs is read through it, since nodes give observers none. */
+  readonly operator: Actions | undefined;
   readonly cluster: ServiceCluster | undefined;
   /** The nodes that answer, by address. Empty: nobody watches them. */
   readonly nodes: () => ReadonlyMap<string, NodeFacts>;
@@ -34,23 +40,24 @@ export class QueueHistory {
   readonly #options: QueueHistoryOptions;
   readonly #hours: Map<string, LastHour<(typeof drawn)[number]>> = new Map();
   #latest: readonly QueueInfo[] = [];
+  #unanswered: readonly Missing[] = [];
   #readAt = -Infinity;
 
   constructor(options: QueueHistoryOptions) {
     this.#options = options;
   }
 
-  async read(): Promise<Omit<Listed<QueueInfo>, 'now'>> {
+  async read(): Promise<Omit<Listed<QueueInfo>, 'now'> & { readonly others: readonly string[] }> {
     const { cluster, now, format } = this.#options;
     const nodes = await this.#nodes();
     const names = cluster ? queuesAt(cluster.nodes()) : namesIn(nodes, 'queues');
-    const missing: Missing[] = formerIn(nodes).map((node) => ({ node, why: aboutFormerQueue(node) }));
+    const missing: Missing[] = [];
     const found = await Promise.all(
       names.slice(0, maxQueues).map(async (name) => {
         try {
-          const { stats, jobs } = (await this.#overview({ queue: name }, nodes)) as Required<QueueOverview>;
-          const inbox = stats.inboxError !== undefined && { inboxError: format(stats.inboxError) };
-          return { ...stats, ...inbox, name, failures: jobs, history: this.#remember(name, stats, now()) };
+          const overview = await this.#overview({ queue: name }, nodes);
+          const { stats, jobs, scheduled = stats.schedules.length } = overview as Required<QueueOverview>;
+          return { ...stats, name, scheduled, failures: jobs, history: this.#remember(name, stats, now()) };
         } catch (error) {
           missing.push({ node: name, why: format((error as Error).message) });
           return [];
@@ -58,18 +65,27 @@ export class QueueHistory {
       }),
     );
     this.#latest = found.flat();
-    return { list: this.#latest, more: Math.max(0, names.length - maxQueues), missing };
+    this.#unanswered = missing;
+    const former = formerIn(nodes).map((node) => ({ node, why: aboutFormerQueue(node) }));
+    return { list: this.#latest, more: 0, others: names.slice(maxQueues), missing: [...former, ...missing] };
   }
 
-  async jobs(question: QueueRequest): Promise<readonly SeenJob[]> {
-    return (await this.#overview(question, await this.#nodes())).jobs;
+  /** One job, or a page of jobs or schedules. @throws ClusterError `bad_options` */
+  async jobs(query: URLSearchParams, withData: boolean): Promise<QueueOverview & { readonly whyNoData: string }> {
+    const overview = await this.#overview(questionOf(query, withData), await this.#nodes());
+    const whyNoData = withData
+      ? "Nodes give the data of jobs only to an operator's key, and those of 0.6 to nobody."
+      : 'Only operators see arguments, results, progress and log lines, unless the dashboard has showJobData.';
+    return { ...overview, whyNoData };
   }
 
   /** Returns the cached counts for the overview without waiting, and refreshes them in the background. */
   summary(): { readonly waiting: number; readonly problems: readonly Problem[] } {
     const [{ now }, nodes] = [this.#options, this.#options.nodes()];
-    if (namesIn(nodes, 'queues').length === 0) this.#latest = [];
-    else if (now() - this.#readAt >= freshMs) {
+    if (namesIn(nodes, 'queues').length === 0) {
+      this.#latest = [];
+      this.#unanswered = [];
+    } else if (now() - this.#readAt >= freshMs) {
       this.#readAt = Infinity;
       const done = (): number => (this.#readAt = now());
       this.read().then(done, done);
@@ -77,9 +93,10 @@ export class QueueHistory {
     const former = formerIn(nodes).map((name) =>
       problem('warn', `The queue ${name} was renamed or removed`, aboutFormerQueue(name)),
     );
+    const silent = this.#unanswered.map(({ node, why }) => problem('warn', `The queue ${node} does not answer`, why));
     return {
       waiting: this.#latest.reduce((sum, { waiting }) => sum + waiting, 0),
-      problems: [...this.#latest.flatMap(problemOf), ...former],
+      problems: [...this.#latest.flatMap(problemOf), ...silent, ...former],
     };
   }
 
@@ -92,18 +109,32 @@ export class QueueHistory {
   async #overview(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<QueueOverview> {
     const { cluster, format } = this.#options;
     const glance = await (cluster && queuesAt(cluster.nodes()).includes(question.queue)
-      ? overviewOf(cluster.queue(question.queue, { timeout }), question)
+      ? overviewOf(cluster.queue(question.queue, { timeout }) as Queue, question)
       : this.#askNode(question, nodes));
-    return { ...glance, jobs: glance.jobs.map((job) => formatted(job, format)) };
+    const { stats, jobs } = glance;
+    return {
+      ...glance,
+      ...(stats?.inboxError !== undefined && { stats: { ...stats, inboxError: format(stats.inboxError) } }),
+      jobs: jobs.map((job) => formatted(job, format, question.id === undefined ? maxListedError : Infinity)),
+    };
   }
 
   async #askNode(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<QueueOverview> {
     const [address] =
       [...nodes].find(([, { queues, draining }]) => !draining && queues?.includes(question.queue)) ?? [];
-    if (address === undefined) throw new Error('No node works this queue off.');
-    const { answers, failures } = await (this.#options.source as Operator).queue(question, { only: [address] });
-    if (answers[0] === undefined) throw new Error(failures[0]?.error.text);
-    return answers[0].value as QueueOverview;
+    if (address === undefined) throw new Error(`No node that answers has a queue "${question.queue}".`);
+    const { source, operator } = this.#options;
+    const handle = ((question.withData && operator) || source) as Operator;
+    const { answers, failures } = await handle.queue(question, { only: [address] });
+    if (answers[0] !== undefined) return answers[0].value as QueueOverview;
+    const error = failures[0]?.error;
+    if (error?.code !== 'bad_options') throw new Error(error?.text);
+    // A node of 0.6 knows only one job, or the first page of a state.
+    const { queue, id, state, page = 1, withData: _, ...unknown } = question;
+    const plain = defined({ queue, id, state }) as QueueRequest;
+    const isPlain = page === 1 && Object.keys(unknown).length === 0 && (id ?? state) !== undefined;
+    if (isPlain && Object.keys(plain).length < Object.keys(question).length) return this.#askNode(plain, nodes);
+    throw new Error(`The node refuses this question. One of 0.6 lists only the newest jobs of a state. ${error.text}`);
   }
 
   #remember(name: string, stats: QueueStats, now: number): QueueInfo['history'] {
@@ -112,6 +143,18 @@ export class QueueHistory {
     hour.add(now, stats);
     return hour.read(now);
   }
+}
+
+function questionOf(query: URLSearchParams, withData: boolean): QueueRequest {
+  const given = (name: string): string | undefined => query.get(name) || undefined;
+  const state = given('state');
+  if (state !== undefined && !jobStates.some((one) => one === state))
+    throw badOptions(`There is no state ${JSON.stringify(state)}. The states are ${jobStates.join(', ')}.`);
+  const page = Number(given('page') ?? 1);
+  if (!Number.isSafeInteger(page) || page < 1) throw badOptions('page must be an integer from 1.');
+  const filters = { id: given('id'), state, job: given('job'), key: given('key'), search: given('search') };
+  const ofSchedules = given('show') === 'schedules' || undefined;
+  return { queue: given('queue') ?? '', page, withData, ...defined({ ...filters, ofSchedules }) };
 }
 
 function namesIn(nodes: ReadonlyMap<string, NodeFacts>, field: 'queues' | 'formerQueues'): string[] {
@@ -136,19 +179,34 @@ function problemOf({ name, inboxError, unserved, isPaused, renamedTo }: QueueInf
   );
 }
 
-function formatted({ error, attempts, progress, logs, ...job }: SeenJob, format: (message: string) => string): SeenJob {
-  const shown = attempts?.map(({ error: thrown, ...attempt }) => ({
-    ...attempt,
-    error: thrown && {
-      name: thrown.name,
-      code: thrown.code,
-      message: format(thrown.message),
-      stack: thrown.stack && format(thrown.stack),
+/** Passes each text through `format`. It names the fields that it keeps, so that no other one gets past. */
+function formatted(seen: SeenJob, format: (message: string) => string, maxError: number): SeenJob {
+  const { id, job, state, key, priority, addedAt, runAt, endedAt, error, attempts, data } = seen;
+  const shown = (text: string | undefined): string | undefined => text && format(text);
+  return {
+    id,
+    job,
+    state,
+    priority,
+    addedAt,
+    runAt,
+    endedAt,
+    key: shown(key),
+    error: error && format(error).slice(0, maxError),
+    attempts: attempts?.map(({ error: thrown, ...attempt }) => ({
+      ...attempt,
+      error: thrown && {
+        name: thrown.name,
+        code: thrown.code,
+        message: format(thrown.message),
+        stack: shown(thrown.stack),
+      },
+    })),
+    data: data && {
+      args: format(data.args),
+      result: shown(data.result),
+      progress: shown(data.progress),
+      logs: data.logs.map(({ at, text }) => ({ at, text: format(text) })),
     },
-  }));
-  const reports = logs && {
-    progress: progress && format(progress),
-    logs: logs.map(({ at, text }) => ({ at, text: format(text) })),
   };
-  return { ...job, error: error && format(error), ...(shown && { attempts: shown }), ...reports };
 }

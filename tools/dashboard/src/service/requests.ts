@@ -26,12 +26,13 @@ export class Requests {
   /** The running requests, oldest first, then the ended ones, newest first. */
   get list(): readonly RequestInfo[] {
     const running = this.#cluster?.requests({ limit: capacity }) ?? [];
-    this.#jobs = new Set(this.#cluster?.nodes().flatMap(({ jobs }) => jobs));
+    this.#readJobs();
     const all = [...running.map((plan) => this.#infoOf(plan)), ...this.#ended.toReversed()];
     return all.filter(({ job }) => !isOfQueue(job, this.#jobs));
   }
 
   start(): void {
+    this.#readJobs();
     if (!this.#isOn) this.#cluster?.on('request', this.#onEnded);
     this.#isOn = true;
   }
@@ -39,6 +40,10 @@ export class Requests {
   stop(): void {
     this.#cluster?.off('request', this.#onEnded);
     this.#isOn = false;
+  }
+
+  #readJobs(): void {
+    this.#jobs = new Set(this.#cluster?.nodes().flatMap(({ jobs }) => jobs));
   }
 
   readonly #onEnded = (plan: RequestPlan): void => {

@@ -1,5 +1,8 @@
 // What server and page both know about actions.
 
+import type { JobState } from '@muster/queue';
+import type { JobChange } from '@muster/queue/client';
+
 const ofNodes = ['kill', 'drain', 'reload', 'log-level'] as const;
 
 /** These need an operator of the nodes. All other actions need the cluster of a service. */
@@ -14,3 +17,13 @@ export interface Refusals {
   readonly nodes?: string | undefined;
   readonly service?: string | undefined;
 }
+
+/** The states in which a queued job allows each change. */
+export const changeableIn: Readonly<Record<JobChange, readonly JobState[]>> = {
+  retry: ['failed', 'cancelled'],
+  'run-now': ['delayed'],
+  cancel: ['waiting', 'delayed', 'running'],
+  remove: ['waiting', 'delayed', 'completed', 'failed', 'cancelled'],
+};
+
+export const jobStates: readonly JobState[] = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'];

@@ -4,7 +4,7 @@
 import type { ClusterLoad } from '@muster/coordinator';
 import type { RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
-import type { SeenJob } from '@muster/queue/client';
+import type { QueueOverview, SeenJob } from '@muster/queue/client';
 import type { FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
 import type { ObjectServerCoreStats } from '@muster/store';
 
@@ -116,12 +116,14 @@ export interface PartitionInfo {
 /** A queue of background jobs. The times of its jobs and schedules are milliseconds since 1970. */
 export interface QueueInfo extends QueueStats {
   readonly name: string;
+  /** The number of all schedules, of which `schedules` has the next ones. */
+  readonly scheduled: number;
   /** The latest first. */
   readonly failures: readonly SeenJob[];
   readonly history: Readonly<Record<'at' | 'waiting' | 'delayed' | 'running' | 'failed', readonly number[]>>;
 }
 
-export type { SeenJob };
+export type { QueueOverview, SeenJob };
 
 /** A topic of `muster/stream` that the service sends to or reads. The numbers count from its start. */
 export interface TopicInfo {
