@@ -25,7 +25,7 @@ import { requestOfFetch, responseOf } from './http/serve-fetch.ts';
 import { requestOf, send, sendFailure } from './http/serve-node.ts';
 import type { DashboardOptions } from './options.ts';
 import { QueueHistory } from './service/queues.ts';
-import { Requests } from './service/requests.ts';
+import { forPolls, Requests } from './service/requests.ts';
 import { Watcher } from './watch/watcher.ts';
 
 /** A page of a service that shows its cluster. */
@@ -99,7 +99,17 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
   const queues = new QueueHistory({ source, operator, cluster, now, format, nodes: () => watcher.facts });
   const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });
-  const answers = new PageAnswers({ source, watcher, requests, queues, cluster, workflows, now, format, showJobData });
+  const answers = new PageAnswers({
+    source,
+    watcher,
+    requests,
+    queues,
+    cluster: cluster && forPolls(cluster),
+    workflows,
+    now,
+    format,
+    showJobData,
+  });
   const about = {
     server: Buffer.from(systemEntropy.bytes(6)).toString('hex'),
     isInService: cluster !== undefined,

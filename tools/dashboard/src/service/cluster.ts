@@ -23,7 +23,7 @@ export interface ServiceMetrics {
   }[];
 }
 
-export type ServiceQueue = Pick<Queue, 'stats' | 'get' | 'pause' | 'resume' | 'runNow' | 'cancel'>;
+export type ServiceQueue = Pick<Queue, 'stats' | 'get' | 'pause' | 'resume' | 'runNow' | 'retry' | 'cancel'>;
 
 /** The parts of a service's cluster that the dashboard uses. A `Cluster` is one. */
 export interface ServiceCluster extends RequestEvents {

@@ -6,6 +6,31 @@ import type { ServiceCluster } from './cluster.ts';
 /** The most running requests that are shown, and also the most ended ones. */
 const capacity = 200;
 
+const ownTrace = { correlationId: 'muster-dashboard' };
+
+/** The same cluster, whose messages to actors are marked as the dashboard's own, so that `Requests` leaves them out. */
+export function forPolls(cluster: ServiceCluster): ServiceCluster {
+  return {
+    get load() {
+      return cluster.load;
+    },
+    on: (event, listener) => cluster.on(event, listener),
+    off: (event, listener) => cluster.off(event, listener),
+    requests: (options) => cluster.requests(options),
+    metrics: () => cluster.metrics(),
+    nodes: () => cluster.nodes(),
+    queue: (name, options) => cluster.queue(name, options),
+    actor(kind, key) {
+      const actor = cluster.actor(kind, key);
+      const marked = (options: object = {}): object => ({ ...options, trace: ownTrace });
+      return {
+        call: (handler, args, options) => actor.call(handler, args, marked(options)),
+        stream: (handler, args, options) => actor.stream(handler, args, marked(options)),
+      };
+    },
+  };
+}
+
 /**
  * Lists the requests of the service that serves the page. Keeping their plans has a cost, so it happens only while a page is
  * open.
@@ -27,8 +52,8 @@ export class Requests {
   get list(): readonly RequestInfo[] {
     const running = this.#cluster?.requests({ limit: capacity }) ?? [];
     this.#readJobs();
-    const all = [...running.map((plan) => this.#infoOf(plan)), ...this.#ended.toReversed()];
-    return all.filter(({ job }) => !isOfQueue(job, this.#jobs));
+    const shown = running.filter((plan) => this.#isShown(plan)).map((plan) => this.#infoOf(plan));
+    return [...shown, ...this.#ended.toReversed()];
   }
 
   start(): void {
@@ -46,8 +71,12 @@ export class Requests {
     this.#jobs = new Set(this.#cluster?.nodes().flatMap(({ jobs }) => jobs));
   }
 
+  #isShown({ job, trace }: RequestPlan): boolean {
+    return trace?.correlationId !== ownTrace.correlationId && !isOfQueue(job, this.#jobs);
+  }
+
   readonly #onEnded = (plan: RequestPlan): void => {
-    if (isOfQueue(plan.job, this.#jobs)) return;
+    if (!this.#isShown(plan)) return;
     this.#ended.push(this.#infoOf(plan));
     if (this.#ended.length > capacity) this.#ended.shift();
   };
