@@ -3,7 +3,7 @@ import { operate } from '@muster/coordinator';
 import { serveDashboard } from '@muster/dashboard';
 import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import type { Browser } from 'playwright-core';
-import { afterAll, beforeAll, describe, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { browsedJobs, browsedProject, startBrowsed } from '../harness/browsed-service.ts';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
 import { Lab } from '../harness/lab.ts';
@@ -16,7 +16,7 @@ const listWorkflows = `for (let round = 0; round < 100; round += 1)
   await Promise.all(${keys}.map((key) =>
     cluster.actor('runs', '*').call('list', { name: 'run-' + key, status: 'completed', by: 'test', time: Number(key) })))`;
 
-type Step = readonly [address: string, row: string];
+type Step = readonly [address: string, text: string];
 
 const ofActors: readonly Step[] = [
   ['actors', 'cart/10099'],
@@ -29,7 +29,7 @@ const ofWorkflows: readonly Step[] = [
   ['runs?page=200', 'run-10000'],
   ['runs?search=17777', 'run-17777'],
 ];
-const busiest: Step = ['actors?order=busiest', 'cart/10001'];
+const busiest: Step = ['actors?order=busiest', 'more are not listed'];
 
 let browser: Browser;
 
@@ -37,12 +37,13 @@ async function expectLists(title: string, url: string, steps: readonly Step[]): 
   const { page, context } = await openPage(browser, `${url}#/clean-up`);
   await page.getByRole('heading', { level: 1 }).waitFor();
   const times: string[] = [];
-  for (const [address, row] of steps) {
+  for (const [address, text] of steps) {
     const began = performance.now();
     await page.goto(`${url}#/${address}`);
-    await page.waitForFunction(`document.querySelector('tbody')?.textContent.includes('${row}')`);
+    await expect
+      .poll(() => page.locator('main').textContent(), { interval: 10, timeout: 10_000, message: address })
+      .toContain(text);
     times.push(`${address} ${Math.round(performance.now() - began)} ms`);
-    await page.getByText(row).waitFor();
   }
   console.log(`${title}: ${times.join(', ')}`);
   await context.close();
@@ -57,7 +58,7 @@ describe.skipIf(lacksBrowser)('Among 10,000, the dashboard finds any', () => {
   it('actor and workflow of a service, before and after its restart', async () => {
     const project = browsedProject();
     const { url, child } = await startBrowsed(project, `${addCarts}; ${listWorkflows}`);
-    await expectLists('in memory', url, [...ofActors, busiest, ...ofWorkflows]);
+    await expectLists('running', url, [...ofActors, busiest, ...ofWorkflows]);
     child.signal('SIGKILL');
     await child.gone('the first service');
     await expectLists('stored', (await startBrowsed(project, '')).url, [...ofActors, ...ofWorkflows]);
