@@ -88,7 +88,7 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     await expectRows(page, ['cart/c129 ready', 'room/c129 ready']);
   });
 
-  it('shows a failed step after a kill, resumes its workflow, and cancels another', async () => {
+  it('shows a failed step after a kill, resumes its workflow, and cancels and pauses another', async () => {
     const project = browsedProject();
     project.write('broken');
     const { child } = await startBrowsed(
@@ -132,6 +132,12 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     expect(refused.status).toBe(403);
     await press(page, 'Cancel');
     await page.locator('.state', { hasText: 'cancelled' }).waitFor();
+    await press(page, 'Resume');
+    await expectSteps(page, ['done', 'running', 'waiting']);
+    await press(page, 'Pause');
+    await page.getByText('release-2 pauses when').waitFor();
+    rmSync(project.path('slow'));
+    await page.locator('.state', { hasText: 'paused' }).waitFor();
 
     await page.goto(`${url}#/runs/foreign`);
     await page.getByTitle(/lacks the steps of this workflow/).waitFor();
@@ -139,6 +145,26 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
       await page.goto(`${url}#/runs/${name}`);
       await page.getByText('There is no workflow of this name.').waitFor();
     }
+  });
+
+  it('shows a workflow as interrupted after a kill, and resumes it', async () => {
+    const project = browsedProject();
+    project.write('slow');
+    const { child } = await startBrowsed(
+      project,
+      `const handle = engineOf('release').execute();
+      await new Promise((resolve) => handle.on('step', ({ name, state }) => name === 'install' && state === 'running' && resolve()));
+      await handle.accepted`,
+    );
+    child.signal('SIGKILL');
+    await child.gone('the first service');
+    rmSync(project.path('slow'));
+    const page = await open(`${(await startBrowsed(project, '')).url}#/runs`);
+    await expectRows(page, ['release interrupted']);
+    await page.getByRole('link', { name: 'release' }).click();
+    await expectSteps(page, ['done', 'not completed', 'not completed']);
+    await press(page, 'Resume');
+    await expectSteps(page, ['done', 'done', 'done']);
   });
 
   it.skipIf(lacksPostgres())('of each copy shows the same, and resumes a workflow through its queued job', async () => {
