@@ -131,6 +131,12 @@ describe('writeTo', () => {
     },
   );
 
+  it('reads the dates, numbers and codes of partitions back', async () => {
+    const text = "SELECT DATE '2025-01-31' AS day, 7 AS n, '007' AS code, 1 AS v";
+    await write(text, join(folder, 'typed'), { partitionBy: ['day', 'n', 'code'] });
+    expect(await rowsOf('FROM typed')).toEqual([{ day: '2025-01-31', n: 7n, code: '007', v: 1 }]);
+  });
+
   it('keeps the order within each of many partitions', async () => {
     const text =
       'SELECT id % 150 AS a, year(now()) > 0 AS b, id FROM (SELECT range + 0 * count(*) AS id FROM range(150000), sales GROUP BY range) ORDER BY id DESC';
@@ -204,6 +210,15 @@ describe('writeTo', () => {
     const path = join(fresh(), 'a.csv');
     expect(await cluster.call('report', { text: 'SELECT sum(id) AS n FROM sales', path })).toMatchObject({ rows: 1 });
     expect(read(path)).toBe('n\n45\n');
+  });
+
+  it('leaves nothing when a job that writes is cancelled halfway', async () => {
+    const dir = fresh();
+    const ending = new AbortController();
+    void arrivalIn(dir).then(() => ending.abort());
+    const call = cluster.call('report', { text: large, path: join(dir, 'a.csv') }, { signal: ending.signal });
+    await expect(call).rejects.toMatchObject({ code: 'cancelled' });
+    await until('the draft is gone', () => fs.readdirSync(dir).length === 0);
   });
 
   it.each(['signal', 'return'])('leaves nothing when its %s ends it halfway', async (how) => {
