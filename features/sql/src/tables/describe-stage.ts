@@ -132,10 +132,8 @@ const sizeQueries: Readonly<Record<'duckdb' | 'sqlite' | 'postgres', (table: str
     FROM pragma_storage_info(${quoted(table)}), unnest(list_append(additional_block_ids, block_id)) AS blocks(block), pragma_database_size()
     WHERE block >= 0 AND database_name = current_database()`,
   sqlite: (table) => sql`SELECT sum(pgsize) AS bytes FROM dbstat WHERE name = ${table} COLLATE NOCASE`,
-  postgres: (
-    table,
-  ) => sql`SELECT coalesce(sum(pg_table_size(relid)), nullif(pg_table_size(${quoted(table)}::regclass), 0))::bigint AS bytes
-    FROM pg_partition_tree(${quoted(table)}::regclass)`,
+  postgres: (table) => sql`SELECT sum(pg_table_size(oid))::bigint AS bytes FROM pg_class WHERE relkind IN ('r', 'm')
+    AND (oid = ${quoted(table)}::regclass OR oid IN (SELECT relid FROM pg_partition_tree(${quoted(table)}::regclass)))`,
 };
 
 const conventions: Readonly<Record<string, string>> = {
