@@ -145,7 +145,8 @@ export async function analyseAlike(
     const analysis = await analyse(analyser, first).catch(() => undefined);
     if (analysis) found.set(first.path, analysis);
     const shape = analyser.shapes.get(header);
-    while (shape && others.length > 0) {
+    if (shape === undefined) continue;
+    while (others.length > 0) {
       const some = others.splice(0, filesAtOnce);
       const paths = some.map(({ path }) => path);
       for (const [at, scanned] of (await scanTogether(analyser, paths, shape).catch(() => [])).entries()) {
