@@ -300,10 +300,8 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
   });
 
   it.each([
-    ["SELECT count(*) FROM people WHERE name LIKE 'a%'", 'a filter is no comparison'],
-    ['SELECT sum(score) FILTER (id > 9) FROM people', 'an aggregate has FILTER'],
-    ['SELECT id FROM people ORDER BY -id LIMIT 2', 'it is sorted by an expression'],
-    ["SELECT id FROM people WHERE score > '9' ORDER BY id LIMIT 2", 'may read the values for "score" in another way'],
+    ['SELECT id FROM people ORDER BY -id LIMIT 2', '-() is not known to agree'],
+    ["SELECT id FROM people WHERE score > '9' ORDER BY id LIMIT 2", 'it compares a number with a text'],
   ])('leaves %s to DuckDB', async (text, reason) => {
     expect((await planOf(shop, text)).text).toContain(reason);
   });
@@ -349,7 +347,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
     ])
       expect((await planOf(shop, text)).text).not.toMatch(/in the database|a first plan/);
     for (const filter of ["mood::VARCHAR = 'none'", "made < TIMESTAMPTZ '2024-01-15 00:00+02'"])
-      expect((await planOf(shop, `SELECT count(*) FROM shops WHERE ${filter}`)).text).toContain('in the database');
+      expect((await planOf(shop, `SELECT count(*) FROM shops WHERE ${filter}`)).text).not.toContain('in the database');
   });
 
   it('refuses to order groups against their collation, unless the caller chooses an order', async () => {

@@ -65,8 +65,21 @@ describe('An exchange among three nodes', () => {
     ['s,n', 'SELECT s, count(DISTINCT n) FROM a GROUP BY s'],
     ['s', 'SELECT s, d, rank() OVER (PARTITION BY s ORDER BY d) AS place FROM a QUALIFY place < 3'],
     ['s', 'SELECT n, s, sum(count(*)) OVER (PARTITION BY s) FROM a GROUP BY n, s'],
+    ['lower(s)', 'SELECT lower(s) AS word, median(d) FROM a GROUP BY word ORDER BY word'],
+    ['s,(n % 3)', 'WITH t AS (SELECT n, s, d FROM a WHERE k > 1) SELECT median(d) FROM t GROUP BY n % 3, s'],
+    ['r', 'SELECT r, median(d) FROM (SELECT n % 3 AS r, d FROM a) GROUP BY r'],
+    ['upper(s)', 'SELECT a.k, b.k FROM a LEFT JOIN b ON upper(a.s) = upper(b.s)'],
+    ['n,(n + 1)', 'SELECT count(*) FROM a WHERE n + 1 IN (SELECT n FROM b)'],
+    ['CAST(n AS VARCHAR)', 'SELECT n, rank() OVER (PARTITION BY n::VARCHAR ORDER BY d) FROM a'],
   ])('divides the rows by %s for %s', async (columns, text) => {
     expect((await planOf(shop, text, always)).exchanges?.[0]?.columns.join()).toBe(columns);
+  });
+
+  it('divides the rows by an expression with a bound value', async () => {
+    let plan: Plan | undefined;
+    const asked = { text: 'SELECT n % $1 AS r, median(d) FROM a WHERE d <> $2 GROUP BY r', values: [3, 7] };
+    await expectSame(shop, asked, { ...always, explain: (found) => (plan = found) });
+    expect(plan?.exchanges).toHaveLength(1);
   });
 
   it('joins by one column, and then groups by another', async () => {
@@ -80,6 +93,8 @@ describe('An exchange among three nodes', () => {
     'SELECT count(*) FROM a WHERE n NOT IN (SELECT n FROM b)',
     'SELECT b.n, count(*) FROM a LEFT JOIN (FROM b WHERE n > 4) AS b ON a.n = b.n GROUP BY b.n',
     'SELECT n, count(*) FROM a GROUP BY ROLLUP (n)',
+    'SELECT coalesce(b.n, 0), median(a.d) FROM a LEFT JOIN (FROM b WHERE n > 4) AS b ON a.n = coalesce(b.n, 0) GROUP BY 1',
+    'SELECT coalesce(b.n, 0), median(a.d) FROM a LEFT JOIN b ON a.n + 3 = coalesce(b.n, 0) GROUP BY 1',
     'WITH t AS (FROM a) SELECT count(*) FROM t AS p JOIN t AS q ON p.n = q.k',
   ])('leaves to the last stage what no bucket can know: %s', async (text) => {
     await expectSame(shop, { text }, always);

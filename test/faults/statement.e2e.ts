@@ -471,7 +471,7 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
       { price: '12345678901234568.22333333333333333333' },
     ]);
     await shop.write(() => 'UPDATE timed SET price = 1e-40 WHERE k = 5');
-    await expect(shop.rows('SELECT max(price + 1) FROM timed')).rejects.toThrow('"price" of "timed"');
+    await expect(shop.rows('SELECT sum(price + 1) FROM timed')).rejects.toThrow('"price" of "timed"');
   });
 
   it('reads its types as those of DuckDB', async () => {

@@ -96,7 +96,7 @@ async function open(path: string, access: Access, setup = ''): Promise<Connectio
 /** Statements whose effect outlasts a transaction. Nothing resets that, so the connection is closed after its job. */
 const lasting = /\b(?:pragma|attach|detach|create\s+temp(?:orary)?)\b|\btemp"?\s*\./i;
 
-function connectionOf(handle: Handle, access: Access, isUnchanged: () => boolean): Connection {
+export function connectionOf(handle: Handle, access: Access, isUnchanged: () => boolean): Connection {
   let isClean = true;
   const changed = (): number => Number([...rowsOf(handle, sql`SELECT total_changes() AS n`)][0]?.['n']);
   return {

@@ -1,7 +1,17 @@
 // Replaces `now()` and its like in conditions by the time of the last stage. Each shard has its own clock, so only then can those conditions
 // run on the shards.
 import type { Session } from './engine.ts';
-import { type Expression, folded, isSelect, literal, nodesIn, type Query, replaced, withParts } from './tree.ts';
+import {
+  type Expression,
+  folded,
+  isJoin,
+  isSelect,
+  literal,
+  nodesIn,
+  type Query,
+  replaced,
+  withParts,
+} from './tree.ts';
 
 const clocks = /^(now|today|current_date|current_timestamp|get_current_timestamp|transaction_timestamp)$/;
 
@@ -41,7 +51,8 @@ export async function withTime(tree: Query, session: Session, columns: readonly 
   // In a select list, the value would change the name of the column.
   const visit = <Tree>(part: Tree, isCondition: boolean): Tree =>
     replaced(part, (node) => {
-      if (isSelect(node)) return withParts(node, (inner, key) => visit(inner, key === 'where_clause'));
+      if (isSelect(node) || isJoin(node))
+        return withParts(node, (inner, key) => visit(inner, key === 'where_clause' || key === 'condition'));
       const clock = isCondition ? clockOf(node) : undefined;
       return clock && { ...(/today|date/.test(clock) ? date : time), alias: node.alias };
     });

@@ -1,39 +1,59 @@
-// Proposes the columns by which to exchange rows. The planner then checks what each bucket can do alone, so a poor choice costs only time.
+// Proposes the columns and expressions by which to exchange rows. The planner then checks what each bucket can do alone, so a poor choice costs only time.
+import type { Session } from './engine.ts';
 import type { Functions } from './functions.ts';
 import type { Typed } from './messages.ts';
-import { type Column, type NameResolver, resolve, type Scope } from './name-resolver.ts';
-import { isInteger } from './schema.ts';
+import type { Column, Formula, NameResolver, Scope } from './name-resolver.ts';
+import { indexOf, renumbered, resolve, resolveKey } from './name-resolver.ts';
+import { isInteger, noRows, type Table } from './schema.ts';
 import { clausesOf, equated, groupsOf } from './spread.ts';
 import type { Expression, Query, Select } from './tree.ts';
 import * as tree from './tree.ts';
 
-/** A column of the rows that a table has. */
-interface Origin {
-  readonly table: string;
-  readonly column: Typed;
+/** A column of a table, or a formula over its columns. */
+export interface Hashed extends Typed {
+  readonly formula?: Formula;
 }
 
-/** The columns to hash, by table. Rows of these tables whose columns are equal get the same bucket. */
-export type Keys = ReadonlyMap<string, readonly Typed[]>;
+interface Origin {
+  readonly table: string;
+  readonly column: Hashed;
+}
+
+/** What to hash, by table. Rows of these tables that are equal in it get the same bucket. */
+export type Keys = ReadonlyMap<string, readonly Hashed[]>;
 
 /** The keys that the joins, groups and windows of a query would need, the joins first. */
-export function keysFor(query: Query, names: NameResolver, functions: Functions): Keys[] {
-  const pairs: (readonly Origin[])[] = [];
-  const lists: (readonly Origin[])[] = [];
-  const origins = (columns: readonly (Column | undefined)[]): Origin[] =>
-    columns.flatMap((each) => originOf(each, names) ?? []);
+export async function keysFor(
+  query: Query,
+  values: readonly unknown[],
+  names: NameResolver,
+  session: Session,
+): Promise<Keys[]> {
+  const functions = await session.functions();
+  const pairs: (Column | undefined)[][] = [];
+  const lists: (Column | undefined)[][] = [];
   function visit(parent: Query, outer?: Scope): void {
     const scope = tree.isSelect(parent) ? names.inSelect(parent, outer) : undefined;
     for (const child of tree.ownNodesIn(Object.values(parent)).filter(tree.isQuery)) visit(child, scope);
     if (scope === undefined) return;
-    pairs.push(...pairsIn(parent as Select, scope, names).map(origins));
-    lists.push(...listsIn(parent as Select, scope, names, functions).map(origins));
+    pairs.push(...pairsIn(parent as Select, scope, names));
+    lists.push(...listsIn(parent as Select, scope, names, functions));
   }
   visit(query);
-  const joins = pairs.filter((pair) => pair.length === 2 && areComparable(pair));
-  const groups = lists.flatMap((list) =>
-    [...new Set(list.map(({ table }) => table))].map((table) => ofTable(table, list)),
-  );
+  const known = new Map<string, Origin | undefined>();
+  const found = new Map<Column | undefined, Origin | undefined>();
+  for (const key of new Set([...pairs, ...lists].flat())) {
+    const [table, formula] = sourceOf(key, names) ?? [];
+    if (table === undefined || formula === undefined) continue;
+    const name = JSON.stringify([table.name, formula]);
+    if (!known.has(name)) known.set(name, await originOf(table, formula, `muster_key_${known.size}`, values, session));
+    found.set(key, known.get(name));
+  }
+  const origins = (keys: readonly (Column | undefined)[]): Origin[] => keys.flatMap((key) => found.get(key) ?? []);
+  const joins = pairs.map(origins).filter((pair) => pair.length === 2 && areComparable(pair));
+  const groups = lists
+    .map(origins)
+    .flatMap((list) => [...new Set(list.map(({ table }) => table))].map((table) => ofTable(table, list)));
   return [...joins.flatMap((pair) => joined(pair, joins) ?? []), ...groups];
 }
 
@@ -51,7 +71,7 @@ function pairsIn(query: Select, scope: Scope, names: NameResolver): (Column | un
   const ofWhere = tree.conjunctsOf(query.where_clause).map((condition) => {
     const { child, subquery } = condition;
     return child && subquery
-      ? [resolve(scope, child), names.resultsOf(subquery.node)?.[0]?.column]
+      ? [resolveKey(scope, child), names.resultsOf(subquery.node)?.[0]?.key]
       : equated(condition, scope);
   });
   return [...ofJoins, ...ofWhere];
@@ -59,7 +79,7 @@ function pairsIn(query: Select, scope: Scope, names: NameResolver): (Column | un
 
 /** The columns of its groups, of its windows and of its DISTINCT. */
 function listsIn(query: Select, scope: Scope, names: NameResolver, functions: Functions): (Column | undefined)[][] {
-  const columnsOf = (list: readonly Expression[]) => list.map((node) => resolve(scope, node));
+  const columnsOf = (list: readonly Expression[]) => list.map((node) => resolveKey(scope, node));
   const nodes = tree.ownNodesIn(clausesOf(query));
   const counted = nodes.filter((node) => node.distinct && functions.isAggregate(node));
   const distinct = [...new Set(columnsOf(counted.flatMap((node) => node.arguments?.[0]?.expression ?? [])))];
@@ -74,20 +94,53 @@ function listsIn(query: Select, scope: Scope, names: NameResolver, functions: Fu
     // Few groups may have many distinct values.
     distinct.length === 1 ? [...groups, ...distinct] : [],
     groups,
-    results?.map(({ column }) => column) ?? [],
+    results?.map(({ key }) => key) ?? [],
   ];
 }
 
-/** Follows a column through subqueries. Undefined: it is computed, or DuckDB's hash tells equal values of it apart. */
-function originOf(found: Column | undefined, names: NameResolver): Origin | undefined {
-  const source = found?.source;
-  if (found === undefined || source === undefined) return undefined;
-  const at = source.columns.indexOf(found);
+/** Follows a key through subqueries to a table, and returns it as a formula over the columns of that. */
+function sourceOf(key: Column | undefined, names: NameResolver): [Table, Formula] | undefined {
+  const source = key?.source;
+  if (key === undefined || source === undefined) return undefined;
   const query = names.queryOf(source.from);
-  if (query !== undefined) return originOf(names.resultsOf(query)?.[at]?.column, names);
-  const table = names.tables.get(source.from.table_name ?? '');
-  const column = table?.columns[at];
-  return table && column && !/VARIANT|UNION|GEOMETRY/.test(column.type) ? { table: table.name, column } : undefined;
+  const at = source.columns.indexOf(key);
+  if (query === undefined) {
+    const table = names.tables.get(source.from.table_name ?? '');
+    return table && [table, key.formula ?? tree.column(String(at))];
+  }
+  const results = names.resultsOf(query);
+  if (key.formula === undefined) return sourceOf(results?.[at]?.key, names);
+  const columnOf = (node: Expression): Column | undefined => results?.[indexOf(node)]?.column;
+  const inner = columnOf(tree.nodesIn(key.formula).find(tree.isColumn) as Expression)?.source;
+  const formula = inner && renumbered(key.formula, (node) => inner.columns.indexOf(columnOf(node) as Column));
+  return formula && sourceOf({ ...key, source: inner, formula }, names);
+}
+
+/** A formula with the names of the columns. */
+export const spelledOut = (formula: Formula, columns: readonly Typed[]): Expression =>
+  tree.replaced(formula, (node) =>
+    tree.isColumn(node) ? tree.column(columns[indexOf(node)]?.name ?? '', node.alias) : undefined,
+  );
+
+/** Undefined: its value depends on more than its row, or DuckDB's hash may tell equal values of it apart. */
+async function originOf(
+  { name: table, columns }: Table,
+  formula: Formula,
+  name: string,
+  values: readonly unknown[],
+  session: Session,
+): Promise<Origin | undefined> {
+  const hashed = (column: Hashed | undefined): Origin | undefined =>
+    column && !/VARIANT|UNION|GEOMETRY/.test(column.type) ? { table, column } : undefined;
+  if (tree.isColumn(formula)) return hashed(columns[indexOf(formula)]);
+  const functions = await session.functions();
+  const isUnfit = (node: Expression): boolean =>
+    functions.isAggregate(node) || !functions.isPortable(node) || Boolean(columns[indexOf(node)]?.collation);
+  if (tree.nodesIn(formula).some(isUnfit)) return undefined;
+  const probe = await session.print(tree.select([spelledOut(formula, columns)], tree.table(table)), values);
+  const text = `WITH ${tree.quoted(table)} AS (${noRows(columns)}) ${probe.text}`;
+  const [found] = await session.describe(text, probe.values).catch(() => []);
+  return hashed(found && { name, type: found.type, formula });
 }
 
 const ofTable = (table: string, list: readonly Origin[]): Keys =>

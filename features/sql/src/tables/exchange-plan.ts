@@ -2,15 +2,15 @@
 // Each bucket is a shard of those, and gets the other tables whole.
 import { Binder } from './binder.ts';
 import type { Session, Settings } from './engine.ts';
-import { type Keys, keysFor } from './exchange-keys.ts';
+import { type Hashed, type Keys, keysFor } from './exchange-keys.ts';
 import { check } from './guard.ts';
 import type { Bound, Rewrite, Typed } from './messages.ts';
-import { NameResolver } from './name-resolver.ts';
+import { indexOf, NameResolver } from './name-resolver.ts';
 import { bucketColumn, inputName } from './parts.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { cast, noRows, type Table } from './schema.ts';
 import { gathered } from './splits.ts';
-import { folded, quoted } from './tree.ts';
+import { type Expression, folded, isColumn, quoted, replaced } from './tree.ts';
 
 export interface Replanning {
   readonly session: Session;
@@ -30,7 +30,7 @@ export interface Step {
 }
 
 export interface Key {
-  readonly columns: readonly Typed[];
+  readonly columns: readonly Hashed[];
   /** Undefined: each column has its own. */
   readonly type: string | undefined;
   /** Of any column that they meet. */
@@ -45,7 +45,7 @@ export interface Key {
 const maxProposals = 4;
 
 export async function mayExchange(plan: Plan, session: Session): Promise<boolean> {
-  return !plan.isPlain && (await proposalsIn(plan.last.text, plan.fetches, session)).length > 0;
+  return !plan.isPlain && (await proposalsIn(plan.last, plan.fetches, session)).length > 0;
 }
 
 /**
@@ -62,7 +62,7 @@ export async function* stepsFor(
   const { inputs, last } = renamed(plan, round) ?? {};
   if (inputs === undefined || last === undefined) return;
   const bytes = new Map(inputs.map(({ view }, at) => [view, sizes[at] ?? 0]));
-  const proposals = await proposalsIn(last.text, inputs, session);
+  const proposals = await proposalsIn(last, inputs, session);
   let hasStep = false;
   // A join alone leaves the rest to a further exchange, so it is the last resort.
   for (const splitsJoins of [false, true]) {
@@ -123,16 +123,17 @@ function tablesOf(inputs: readonly Fetch[], keys: Step['keys']): Map<string, Tab
       isSharded: together !== undefined,
       isUniform: true,
       key,
+      formulas: new Map(keys[at]?.columns.flatMap((each) => (each.formula ? [[each.name, each.formula]] : []))),
       together: keys[at]?.spreadsNulls ? undefined : together,
     };
   });
   return new Map(tables.map((table) => [table.name, table]));
 }
 
-async function proposalsIn(text: string, inputs: readonly Fetch[], session: Session): Promise<Keys[]> {
+async function proposalsIn({ text, values }: Bound, inputs: readonly Fetch[], session: Session): Promise<Keys[]> {
   const tables = tablesOf(inputs, []);
   const { tree, ctes } = check(await session.parse(text), [...tables.keys()]);
-  return keysFor(tree, new NameResolver(tables, ctes), await session.functions());
+  return keysFor(tree, values, new NameResolver(tables, ctes), session);
 }
 
 async function keysOf(
@@ -182,19 +183,37 @@ async function replan(
     keepsCollations: true,
   }).rewritten(results);
   for (const { sql, fragment } of plan?.fetches ?? [])
-    if (fragment.shards === undefined && (await proposalsIn(sql, inputs, session)).length > 0) return plan;
+    if (
+      fragment.shards === undefined &&
+      (await proposalsIn({ text: sql, values: fragment.values }, inputs, session)).length > 0
+    )
+      return plan;
   return undefined;
 }
 
 /** The query that gives each row of an input its bucket. DuckDB's tables use the plain hash, whose last bits must not all be alike. */
-export function splitOf({ sent }: Fetch, { columns, type, collation, spreadsNulls }: Key, buckets: number): string {
+export async function splitOf(
+  input: Fetch,
+  { columns, type, collation, spreadsNulls }: Key,
+  buckets: number,
+  { session, values }: { readonly session: Session; readonly values: readonly unknown[] },
+): Promise<Bound> {
+  const read = (column: Typed): string => cast(gathered(input.sent.indexOf(column.name)), { type: column.type });
   const met = columns.map((column) => {
-    const value = cast(gathered(sent.indexOf(column.name)), { type: column.type });
+    // A formula may fail for a row that a join or filter would drop. If the row counts, its bucket fails instead.
+    const value = column.formula ? `TRY(${column.name})` : read(column);
     return comparedAs(type === undefined ? value : cast(value, { type }), collation ?? column.collation);
   });
   const hash = `hash(hash(${met.join(', ')}))`;
   const place = spreadsNulls ? `if(${met[0]} IS NULL, (row_number() OVER ())::UBIGINT, ${hash})` : hash;
-  return `SELECT *, (${place} % ${buckets})::USMALLINT AS ${bucketColumn} FROM ${inputName(0)}`;
+  const text = `SELECT *, (${place} % ${buckets})::USMALLINT AS ${bucketColumn} FROM ${inputName(0)}`;
+  if (!columns.some(({ formula }) => formula)) return { text, values: [] };
+  const operands = await session.expressions(input.columns.map(read));
+  const filled = (node: Expression): unknown =>
+    isColumn(node) ? { ...operands[indexOf(node)], alias: node.alias } : undefined;
+  const formulaOf = (node: Expression): unknown =>
+    replaced(columns.find(({ name }) => name === node.column_names?.[0])?.formula, filled);
+  return session.print(replaced(await session.parse(text), formulaOf), values);
 }
 
 const foldings = new Map([

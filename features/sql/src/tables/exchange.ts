@@ -10,6 +10,7 @@ import { ClusterError } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import type { Engine } from './engine.ts';
+import { spelledOut } from './exchange-keys.ts';
 import { type Replanning, splitOf, type Step, stepsFor } from './exchange-plan.ts';
 import type { Gathered, ShardGatherer } from './gather.ts';
 import type { Exchanged, Explanation, Kept, LastRequest, Made, Part, Task } from './messages.ts';
@@ -17,7 +18,7 @@ import { bytesOf, entryOf, inputName, keep } from './parts.ts';
 import { spreadOver } from './placement.ts';
 import type { Plan } from './plan.ts';
 import { largeBytes, manyTables } from './small-tables.ts';
-import { isSelect, quoted } from './tree.ts';
+import { isSelect, quoted, select } from './tree.ts';
 
 /** Fewer bytes are not worth two more rounds of jobs. */
 const paysFrom = 2 ** 24;
@@ -138,7 +139,7 @@ class Exchange {
     const buckets = Math.min(nodeCount * each, nodeCount * Math.floor(maxBuckets / nodeCount) || maxBuckets);
     let best: Split | undefined;
     for await (const step of stepsFor(stage.plan, sizesOf(stage), round, this.#situation)) {
-      const columns = await this.#columnsOf(step);
+      const columns = await this.#columnsOf(step, stage.plan.last.values);
       // The buckets would only group their groups again.
       if (step.keys.filter(Boolean).length === 1 && String(columns) === String(stage.exchanges.at(-1)?.columns))
         continue;
@@ -169,15 +170,15 @@ class Exchange {
   }
 
   /** Returns the parts of each bucket, for each input. */
-  async #split({ fetched }: Stage, { inputs, keys }: Step, buckets: number): Promise<Kept[][][]> {
+  async #split({ fetched, plan }: Stage, { inputs, keys }: Step, buckets: number): Promise<Kept[][][]> {
     const sources: Kept[][] = [];
     for (const { parts } of fetched) sources.push(await Promise.all(parts.map((part) => this.#withKey(part))));
     const tasks = new Map<Kept, Task>();
     for (const [at, input] of inputs.entries()) {
       const key = keys[at];
       if (key === undefined) continue;
-      for (const part of sources[at] ?? [])
-        tasks.set(part, { inputs: [[part.key]], text: splitOf(input, key, buckets), values: [], isSplit: true });
+      const query = await splitOf(input, key, buckets, { session: this.#situation.session, values: plan.last.values });
+      for (const part of sources[at] ?? []) tasks.set(part, { ...query, inputs: [[part.key]], isSplit: true });
     }
     const nodes = new Set(Array.from(tasks.keys(), ({ node }) => node));
     const jobs = [...nodes].flatMap((node) => {
@@ -271,9 +272,9 @@ class Exchange {
   }
 
   /** The names that the user knows. */
-  async #columnsOf({ inputs, keys }: Step): Promise<string[]> {
+  async #columnsOf({ inputs, keys }: Step, values: readonly unknown[]): Promise<string[]> {
     const names = new Set<string>();
-    for (const [at, { sql, sent }] of inputs.entries()) {
+    for (const [at, { sql, sent, columns }] of inputs.entries()) {
       const query = await this.#situation.session.parse(sql);
       const list = isSelect(query) && query.select_list.length === sent.length ? query.select_list : [];
       for (const [place, name] of sent.entries()) {
@@ -281,6 +282,14 @@ class Exchange {
         const label = this.#labels.get(own) ?? own;
         if (name !== own) this.#labels.set(name, label);
         if (keys[at]?.columns.some((column) => column.name === name)) names.add(label);
+      }
+      const labelled = columns.map((column) => ({ ...column, name: this.#labels.get(column.name) ?? column.name }));
+      for (const formula of keys[at]?.columns.flatMap((each) => each.formula ?? []) ?? []) {
+        const { text } = await this.#situation.session.print(
+          select([spelledOut(formula, labelled)], { type: 'EMPTY' }),
+          values,
+        );
+        names.add(text.replace('SELECT ', ''));
       }
     }
     return [...names];

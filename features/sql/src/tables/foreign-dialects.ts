@@ -1,8 +1,8 @@
 // Maps the types of SQLite and PostgreSQL to those of DuckDB, and says which comparisons mean the same in both.
 //
 // `sqliteDialect` and `postgresDialect` each read a table's schema, and return a `ForeignColumn` for each column: its
-// DuckDB type, how to select and decode its cells, which filters and aggregates the database may run (`operandOf`,
-// `aggregates`), and which uses are refused (`restrictions`).
+// DuckDB type, how to select and decode its cells, how the database may compare it (`operand`, `near`),
+// and which uses are refused (`restrictions`).
 import { badOptions, shown } from '@muster/base';
 import { likenessOf } from '../columns.ts';
 import type { Connection } from '../driver.ts';
@@ -10,41 +10,37 @@ import { identifier, sql, type Sql } from '../statement.ts';
 import { maxDigits, needsPlaces, type Places, wideDecimal } from './decimal-places.ts';
 import type { Dialect, ForeignColumn } from './foreign-tables.ts';
 import { languageOf } from './language-order.ts';
+import { postgresTerms, sqliteTerms, sqliteTime } from './term-lists.ts';
 import { literal } from './tree.ts';
 
+export const sqliteDialect: Dialect = { columnsOf: sqliteColumns, terms: sqliteTerms };
+export const postgresDialect: Dialect = { columnsOf: postgresColumns, terms: postgresTerms };
+
 /** Equal texts are equal in every collation. The database may find more of them, which DuckDB drops. */
-const textOperand: ForeignColumn['operandOf'] = ({ kind, text }, operator) =>
-  kind === 'text' && operator === 'IN' && !text.includes('\0') ? sql`${text}` : undefined;
+const equalTexts: NonNullable<ForeignColumn['near']> = (name, operator, texts) =>
+  /^(=|IN)$/.test(operator) && !texts.join().includes('\0') ? sql`${name} IN (${sql.join(texts)})` : undefined;
 
-const numberOperand =
-  (kinds: RegExp): ForeignColumn['operandOf'] =>
-  ({ kind, text }) =>
-    kinds.test(kind) && /^-?\d+(\.\d+)?$/.test(text) ? sql.raw(text) : undefined;
+/** A stored time may have an offset, so the bound is moved outwards by more than that. */
+const nearTimes: ForeignColumn['near'] = (name, operator, [text = '']) => {
+  if (!/^[<>]=?$/.test(operator) || !/^[1-8]\d{3}-\d\d-\d\d(?! \(BC)/.test(text)) return undefined;
+  const bound = sql`date(${text.slice(0, 10)}, ${operator.startsWith('<') ? '+3 days' : '-3 days'})`;
+  return sql`(${name} ${sql.raw(operator)} ${bound} OR ${name} NOT GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]*')`;
+};
 
-const booleanOperand: ForeignColumn['operandOf'] = ({ kind, text }) =>
-  kind === 'boolean' ? (text === 'true' ? sql`TRUE` : sql`FALSE`) : undefined;
-
-const timeForm = /^[1-8]\d{3}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-]\d\d(?::\d\d)?)?)?$/;
-
-/** Where zones or casts could make the database read a time otherwise, a bound is moved outwards by more than they can. */
-const marginOf = (operator: string): string | undefined => ({ '<': '+3 days', '>': '-3 days' })[operator[0] as '<'];
-
-const sqliteTimeOperand: ForeignColumn['operandOf'] = ({ text }, operator) =>
-  timeForm.test(text) && marginOf(operator) ? sql`date(${text.slice(0, 10)}, ${marginOf(operator)})` : undefined;
-
-const postgresTimeOperand =
-  (base: string): ForeignColumn['operandOf'] =>
-  ({ kind, text }, operator) => {
-    const [time, zone] = timeForm.exec(text) ?? [];
-    if (time === undefined) return undefined;
-    const isExact =
-      base === 'timestamptz'
-        ? zone !== undefined && kind !== 'date' && kind !== 'timestamp'
-        : kind !== 'timestamptz' &&
-          (time.length === 10 || (base === 'timestamp' && kind !== 'date' && (zone ?? 'Z') === 'Z'));
-    if (isExact) return sql`${time}`;
-    return marginOf(operator) ? sql`${time}::timestamp + ${marginOf(operator)}::interval` : undefined;
-  };
+/** `type`: the declared one. Decimals are stored as floats, which keep 15 digits apart, and times as texts of many forms. */
+function sqliteOperand(type: string, encoding: string): ForeignColumn['operand'] {
+  if (/^(BIGINT|DOUBLE)$/.test(type)) return (name) => ({ value: name });
+  if (type === 'VARCHAR' && encoding === 'UTF-8') return (name) => ({ value: sql`${name} COLLATE BINARY` });
+  if (type === 'BOOLEAN') return (name) => ({ value: name, unusual: sql`${name} NOT IN (0, 1)` });
+  if (/^(DATE|TIMESTAMP)$/.test(type)) return (name) => sqliteTime(name, type === 'DATE');
+  const [, digits, places] = /^DECIMAL\((\d+),(\d+)\)$/.exec(type) ?? [];
+  if (!(Number(digits) <= 15)) return undefined;
+  const factor = sql.raw(`1e${places}`);
+  return (name) => ({
+    value: sql`round(${name} * ${factor}) / ${factor}`,
+    unusual: sql`typeof(${name}) IN ('text', 'blob') OR abs(${name} * ${factor} - round(${name} * ${factor})) > 1e-3`,
+  });
+}
 
 /** DuckDB would drop an offset. SQLite's own functions turn such a time into UTC. */
 const inUtc = (cell: string): string =>
@@ -54,8 +50,6 @@ const misfit = (table: string, name: string, type: string, value: unknown): Erro
   badOptions(
     `The column "${name}" of "${table}" counts as ${type}, but has the value ${shown(value)}; correct it, or cast it in a view.`,
   );
-
-const noOperand = (): undefined => undefined;
 
 /** In the order in which SQLite finds an affinity. */
 const sqliteTypes: readonly (readonly [declared: RegExp, type: string])[] = [
@@ -69,7 +63,7 @@ const sqliteTypes: readonly (readonly [declared: RegExp, type: string])[] = [
   [/^(DATETIME|TIMESTAMP)/, 'TIMESTAMP'],
 ];
 
-export const sqliteDialect: Dialect = async (connection, table) => {
+async function sqliteColumns(connection: Connection, table: string): Promise<ForeignColumn[]> {
   // A virtual table does not enforce NOT NULL. A primary key with an index of its own is no rowid, and may be null.
   const { rows } = await connection.run(sql`SELECT name, upper(type) AS declared,
     NOT (("notnull" OR (pk = 1 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(${table}) WHERE origin = 'pk')))
@@ -89,29 +83,18 @@ export const sqliteDialect: Dialect = async (connection, table) => {
     const stored = known === undefined ? await storedTypes(connection, table, name) : [known];
     const [type = '"NULL"'] = stored;
     const isTime = /^(DATE|TIMESTAMP)/.test(type);
-    const operands = { BIGINT: numberOperand(/integer/), VARCHAR: textOperand, BOOLEAN: booleanOperand } as Record<
-      string,
-      ForeignColumn['operandOf']
-    >;
-    // Decimals are stored as floats, and times as texts of many forms.
-    const isNumber = known === 'BIGINT' || known === 'DOUBLE';
-    const isText = known === 'VARCHAR' && encoding === 'UTF-8';
-    const compared = isNumber || isText ? sql`${identifier(name)} COLLATE BINARY` : undefined;
     columns.push({
       name,
       type,
       isNullable: Number(nullable) !== 0,
       restrictions: await sqliteRestrictions(connection, table, name, stored),
-      selected: sql`+${identifier(name)}`,
-      compared,
-      aggregates: compared && { min: sql`min(${compared})`, max: sql`max(${compared})`, sum: sql`sum(${compared})` },
+      selected: (own) => sql`+${own}`,
+      operand: sqliteOperand(known ?? '', encoding),
+      near: isTime ? nearTimes : known === 'VARCHAR' ? equalTexts : undefined,
       // Texts and blobs sort after numbers.
-      misfit: sql`max(+${identifier(name)})`,
+      misfit: (own) => sql`max(+${own})`,
       ...(type === 'BLOB' && { decoded: (cell: string) => `unhex(${cell})` }),
       ...(type === 'TIMESTAMP' && { decoded: inUtc }),
-      ...(type === 'BOOLEAN' && { unusual: sql`${identifier(name)} NOT IN (0, 1)` }),
-      ...(isTime && { unusual: sql`${identifier(name)} NOT GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]*'` }),
-      operandOf: isTime ? sqliteTimeOperand : (known && operands[known]) || noOperand,
       textOf(value) {
         if (type === 'BLOB' && typeof value === 'string') return Buffer.from(value).toString('hex');
         if (type === 'BLOB' && value instanceof Uint8Array) return Buffer.from(value).toString('hex');
@@ -126,7 +109,7 @@ export const sqliteDialect: Dialect = async (connection, table) => {
     });
   }
   return columns;
-};
+}
 
 /** SQLite stores a decimal as a float, whatever its scale. Sums of floats are off in their last digits. */
 const hasPlaces = (value: number, places: number): boolean =>
@@ -220,7 +203,7 @@ const icuLocale = sql`CASE c.collprovider
   WHEN 'd' THEN (SELECT coalesce(j->>'datlocale', j->>'daticulocale') FROM pg_database d, to_jsonb(d) j
     WHERE datname = current_database() AND j->>'datlocprovider' = 'i' AND j->>'daticurules' IS NULL) END`;
 
-export const postgresDialect: Dialect = async (connection, table) => {
+async function postgresColumns(connection: Connection, table: string): Promise<ForeignColumn[]> {
   const { rows } = await connection.run(sql`SELECT a.attname::text AS name, item.oid <> own.oid AS list,
       CASE WHEN item.typnamespace = 'pg_catalog'::regnamespace OR item.typname = 'citext' THEN item.typname::text
         ELSE concat(item.typnamespace::regnamespace, '.', item.typname) END AS base,
@@ -235,7 +218,7 @@ export const postgresDialect: Dialect = async (connection, table) => {
       JOIN pg_collation c ON c.oid = coalesce(nullif(a.attcollation, 0), 'pg_catalog.default'::regcollation)
     WHERE a.attrelid = to_regclass(quote_ident(${table})) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`);
   return (rows as unknown as PostgresColumn[]).map((column) => postgresColumn(table, column));
-};
+}
 
 function postgresRestrictions({
   base,
@@ -262,23 +245,24 @@ function postgresRestrictions({
   return [{ kind: base === 'inet' ? 'address' : 'printed', has }, ...ordered];
 }
 
-/** The operations on a column that PostgreSQL does as DuckDB would. */
-function postgresOperations({ name, base, list, labels, utf8 }: PostgresColumn): Partial<ForeignColumn> {
-  // It would refuse a text that is no label.
-  if (labels && !list)
+/** How PostgreSQL compares a column as DuckDB would. */
+function postgresComparisons({ base, list, labels, utf8, stated }: PostgresColumn): Partial<ForeignColumn> {
+  const plain = { operand: (name: Sql) => ({ value: name }) };
+  if (list) return {};
+  if (/^(int[248]|float8|numeric|date|timestamp(tz)?|uuid|bool)$/.test(base)) return plain;
+  if (labels) {
+    // It would refuse a text that is no label.
+    const isLabel = (text: string): boolean => (JSON.parse(labels) as string[]).includes(text);
     return {
-      compared: identifier(name),
-      operandOf: (operand, operator) =>
-        (JSON.parse(labels) as string[]).includes(operand.text) ? textOperand(operand, operator) : undefined,
+      ...(utf8 && plain),
+      near: (name, operator, texts) => (texts.every(isLabel) ? equalTexts(name, operator, texts) : undefined),
     };
-  const isText = /^(text|varchar)$/.test(base) && utf8;
-  if (list || !(isText || /^(int[248]|float8|numeric|date|timestamp(tz)?|uuid|bool)$/.test(base))) return {};
-  const value = isText ? sql`${identifier(name)} COLLATE "C"` : identifier(name);
-  if (/^(uuid|bool)$/.test(base)) return { compared: value };
-  return {
-    compared: value,
-    aggregates: { min: sql`min(${value})::text`, max: sql`max(${value})::text`, sum: sql`sum(${value})::text` },
-  };
+  }
+  if (!/^(text|varchar|bpchar|citext)$/.test(base)) return {};
+  if (!utf8) return { near: equalTexts };
+  // In the collation of a database, only the same bytes are equal.
+  if (/^(text|varchar)$/.test(base) && !stated) return plain;
+  return { near: equalTexts, operand: (name) => ({ value: sql`${name}::text COLLATE "C"` }) };
 }
 
 /** `planned`: the type that a statement has for it. */
@@ -306,7 +290,7 @@ function postgresColumn(table: string, column: PostgresColumn, planned = ''): Fo
     textOf,
     ...(isOpen && { as: (other: string) => postgresColumn(table, column, other) }),
     ...postgresCell(type, column),
-    ...postgresOperations(column),
+    ...postgresComparisons(column),
   };
 }
 
@@ -322,30 +306,21 @@ function checkDigits(text: string, planned: Places): void {
 
 function postgresCell(
   type: string,
-  { name, base, list }: PostgresColumn,
-): Pick<ForeignColumn, 'type' | 'selected' | 'decoded' | 'operandOf'> {
-  const value = base === 'money' ? sql`${identifier(name)}::numeric${sql.raw(list ? '[]' : '')}` : identifier(name);
-  const column = { type, selected: sql`${value}::text`, operandOf: noOperand };
-  if (base === 'inet' && !list) return { ...column, selected: sql`abbrev(${value})` };
+  { base, list }: PostgresColumn,
+): Pick<ForeignColumn, 'type' | 'selected' | 'decoded'> {
+  const value = (name: Sql): Sql => (base === 'money' ? sql`${name}::numeric${sql.raw(list ? '[]' : '')}` : name);
+  const column = { type, selected: (name: Sql) => sql`${value(name)}::text` };
+  if (base === 'inet' && !list) return { type, selected: (name) => sql`abbrev(${name})` };
   if (list && /^(BLOB|INTERVAL)$/.test(type)) return { ...column, type: 'VARCHAR' };
   if (list)
     return {
-      ...column,
       type: `${type}[]`,
-      selected: sql`to_json(${value}${sql.raw(type.startsWith('DECIMAL') ? '::text[]' : '')})::text`,
+      selected: (name) => sql`to_json(${value(name)}${sql.raw(type.startsWith('DECIMAL') ? '::text[]' : '')})::text`,
       decoded: (cell) => `${cell}::JSON`,
     };
   if (type === 'BLOB')
-    return { ...column, selected: sql`encode(${value}, 'hex')`, decoded: (cell) => `unhex(${cell})` };
-  if (type === 'INTERVAL') return { ...column, selected: intervalText(value) };
-  if (/^(int[248]|numeric)$/.test(base)) return { ...column, operandOf: numberOperand(/integer|decimal/) };
-  if (base === 'float8') return { ...column, operandOf: numberOperand(/integer|decimal|double/) };
-  if (base === 'bool') return { ...column, operandOf: booleanOperand };
-  if (/^(date|timestamp(tz)?)$/.test(base)) return { ...column, operandOf: postgresTimeOperand(base) };
-  if (/^(text|varchar|bpchar|citext)$/.test(base)) return { ...column, operandOf: textOperand };
-  if (base !== 'uuid') return column;
-  const form = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
-  return { ...column, operandOf: ({ text }) => (form.test(text) ? sql`${text}` : undefined) };
+    return { type, selected: (name) => sql`encode(${name}, 'hex')`, decoded: (cell) => `unhex(${cell})` };
+  return type === 'INTERVAL' ? { type, selected: intervalText } : column;
 }
 
 function intervalText(value: Sql): Sql {

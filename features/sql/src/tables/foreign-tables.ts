@@ -7,10 +7,13 @@ import { identifier, sql, type Sql } from '../statement.ts';
 import { placesIn } from './decimal-places.ts';
 import { need } from './declined.ts';
 import type { Session } from './engine.ts';
-import type { Condition, Delegation, Order, Read, Restriction, Typed } from './messages.ts';
+import type { Read, Restriction, Typed } from './messages.ts';
 import { projection } from './schema.ts';
 import { gathered } from './splits.ts';
 import type { Found, Tables } from './storage.ts';
+import type { TermList } from './term-lists.ts';
+import { allOf, anyOf, TermPrinter } from './term-printer.ts';
+import { digitsOf, isTime, type Item, kindOf, type Order, type Term, type Work } from './terms.ts';
 import { folded, quoted } from './tree.ts';
 
 /** A column of a copy. */
@@ -24,48 +27,51 @@ interface Cell {
   readonly decoded?: (cell: string) => string;
 }
 
-export interface ForeignColumn extends Typed, Cell {
+/** Its functions take the column's name in a query. */
+export interface ForeignColumn extends Typed, Omit<Cell, 'selected'> {
+  readonly selected: (name: Sql) => Sql;
   /** False only if the database has checked that for all rows. */
   readonly isNullable: boolean;
   readonly restrictions: readonly Omit<Restriction, 'column'>[];
   /** For a decimal without a fixed scale: returns the same column with the type that the plan has chosen. */
   readonly as?: (type: string) => ForeignColumn;
-  /** An operand for which the database finds at least the rows that DuckDB would. Undefined: there is none. */
-  operandOf(operand: Condition['operands'][number], operator: Condition['operator']): Sql | undefined;
-  /** A condition that finds the values for which `operandOf` is not safe. They pass every filter. */
-  readonly unusual?: Sql;
-  /** The column as it compares and sorts in DuckDB. */
-  readonly compared?: Sql | undefined;
-  /** The aggregates for which the database gives DuckDB's result, in the form of `selected`. */
-  readonly aggregates?: Readonly<Record<string, Sql | undefined>> | undefined;
+  /** The column as it compares in DuckDB, except in the rows that are `unusual`. Undefined: there is no such form. */
+  readonly operand?: ((name: Sql) => { value: Sql; unusual?: Sql }) | undefined;
+  /** A comparison with constants that an index can serve, and that finds at least the rows that DuckDB would. */
+  readonly near?: ((name: Sql, operator: string, texts: readonly string[]) => Sql | undefined) | undefined;
   /** An aggregate that finds a value which `textOf` refuses, and which a sum or a count would hide. */
-  readonly misfit?: Sql | undefined;
+  readonly misfit?: (name: Sql) => Sql;
 }
 
-const maxOperands = 1_000;
+export interface Dialect {
+  /** Returns no column if there is no such table. */
+  columnsOf(connection: Connection, table: string): Promise<ForeignColumn[]>;
+  readonly terms: TermList;
+}
 
-/** Returns no column if there is no such table. */
-export type Dialect = (connection: Connection, table: string) => Promise<ForeignColumn[]>;
+/** SQLite binds at most 32,766 values, and nests at most 1,000 deep. */
+const fits = (conditions: readonly Sql[]): boolean =>
+  conditions.length <= 200 && allOf(conditions).values.length <= 10_000;
+const tooLarge = 'the filters are too large';
 
 export class ForeignTables implements Tables {
   readonly #dialect: Dialect;
   readonly #connection: Connection;
-  readonly #binary: Sql;
   readonly #session: Session;
   readonly #signal: AbortSignal;
   readonly #columns = new Map<string, readonly ForeignColumn[]>();
+  readonly #reasons: string[] = [];
   #copies = 0;
 
-  constructor(dialect: Dialect, { connection, driver }: Transaction, session: Session, signal: AbortSignal) {
+  constructor(dialect: Dialect, { connection }: Transaction, session: Session, signal: AbortSignal) {
     this.#dialect = dialect;
     this.#connection = connection;
-    this.#binary = sql.raw(driver.binary);
     this.#session = session;
     this.#signal = signal;
   }
 
   async describe(table: string, keyName: string | undefined): Promise<Found> {
-    const all = await this.#dialect(this.#connection, table);
+    const all = await this.#dialect.columnsOf(this.#connection, table);
     if (all.length === 0) throw new Error(`The database has no table "${table}".`);
     this.#columns.set(table, all);
     const columns = all.map(({ name, type }) => ({ name, type }));
@@ -73,7 +79,7 @@ export class ForeignTables implements Tables {
     const restrictions = all.flatMap((each) => each.restrictions.map((one) => ({ ...one, column: each.name })));
     if (key === undefined) return { columns, restrictions, hasNullKey: true };
     const { rows } = await this.#connection.run(
-      sql`SELECT ${key.selected} AS cell FROM ${identifier(table)} LIMIT 256`,
+      sql`SELECT ${key.selected(identifier(key.name))} AS cell FROM ${identifier(table)} LIMIT 256`,
     );
     return {
       columns,
@@ -95,38 +101,46 @@ export class ForeignTables implements Tables {
     const all = this.#columnsFor(table, reads);
     const wanted = new Set(reads.flatMap((read) => read.columns).map(({ name }) => folded(name)));
     const columns = all.filter(({ name }) => wanted.has(folded(name)));
-    const where = sql.join(
-      reads.map((read) => sql`(${filterOf(read, all)})`),
-      ' OR ',
-    );
-    const copy = await this.#copy(columns, sql`FROM ${identifier(table)} WHERE ${where}`);
+    const printer = new TermPrinter(this.#dialect.terms, this.#columns);
+    // Within OR, PostgreSQL may run a subquery again for each row.
+    const isUsable = (filter: Term): boolean => reads.length === 1 || filter.is !== 'among';
+    const uses = reads.map(({ filters = [] }) => filters.filter(isUsable).flatMap((filter) => printer.loose(filter)));
+    const isSmall = fits(uses.flat());
+    this.#reasons.push(...(isSmall ? printer.reasons : [tooLarge]));
+    const where = isSmall ? anyOf(uses.map((filters) => sql`(${allOf(filters)})`)) : allOf([]);
+    const cells = columns.map((column) => ({ ...column, selected: column.selected(identifier(column.name)) }));
+    const copy = await this.#copy(cells, sql`FROM ${printer.from({ table, source: 0 })} WHERE ${where}`);
     const valueOf = (column: Typed): string | undefined =>
       columns.includes(column as ForeignColumn) ? decoded(column as ForeignColumn) : undefined;
     return `${projection(all, valueOf)} FROM ${copy}`;
   }
 
-  async delegate(read: Read, { items, first }: Delegation): Promise<string> {
-    const all = this.#columnsFor(read.table, [read]);
-    const own = (name: string): ForeignColumn => {
-      const column = columnOf(name, read, all);
-      need(column, `"${name}" has another type on this shard`);
-      return column;
-    };
-    const filters = [filterOf(read, all), ...read.conditions.map((each) => exactFilterOf(own(each.column), each))];
-    const cells = items.map(({ aggregate, column }, at) => ({
-      ...this.#cellOf(column === undefined ? undefined : own(column), aggregate),
-      name: gathered(at),
-    }));
+  takeReasons(): string[] {
+    return this.#reasons.splice(0);
+  }
+
+  async delegate({ from, filters, items, first }: Work): Promise<string> {
+    const printer = new TermPrinter(this.#dialect.terms, this.#columns, { mayFail: true });
+    const tables = printer.from(from);
+    const conditions = filters.flatMap((filter) => [...printer.near(filter), printer.exact(filter)]);
+    const cells = items.map((item, at) => ({ ...this.#cellOf(item, printer), name: gathered(at) }));
+    const orders = first?.orders.map((order) => orderOf(order, printer, 'table' in from)) ?? [];
+    need(fits([...conditions, ...printer.unusual]), tooLarge);
     // The first cell is the constant 1.
-    const keys = items.flatMap(({ aggregate }, at) => (aggregate || first ? [] : sql.raw(String(at + 2))));
-    const orders = first?.orders.map((order) => orderOf(own(order.column), order)) ?? [];
-    const misfits = (first ? [] : read.columns).flatMap(({ name }, at) => {
-      const column = own(folded(name));
-      return column.misfit ? { ...column, name: `misfit_${at}`, selected: column.misfit } : [];
-    });
+    const keys = cells.flatMap(({ group }, at) =>
+      items[at]?.aggregate || first ? [] : (group ?? sql.raw(String(at + 2))),
+    );
+    const misfits = (first ? [] : [...printer.columns.values()]).flatMap(({ column, name }, at) =>
+      column.misfit ? { ...column, name: `misfit_${at}`, selected: column.misfit(name) } : [],
+    );
+    if (printer.unusual.length > 0) {
+      const some = allOf([...filters.flatMap((filter) => printer.loose(filter)), anyOf(printer.unusual)]);
+      const { rows } = await this.#connection.run(sql`SELECT 1 AS found FROM ${tables} WHERE ${some} LIMIT 1`);
+      need(rows.length === 0, 'some rows have values that the database may read in another way');
+    }
     const clause = (words: Sql, terms: readonly Sql[]): Sql =>
       terms.length > 0 ? sql`${words} ${sql.join(terms)}` : sql``;
-    const rest = sql`FROM ${identifier(read.table)} WHERE ${sql.join(filters, ' AND ')}
+    const rest = sql`FROM ${tables} WHERE ${allOf(conditions)}
       ${clause(sql`GROUP BY`, keys)} ${clause(sql`ORDER BY`, orders)} ${first ? sql`LIMIT ${first.count}` : sql``}`;
     // The last stage then asks for the rows instead, which never overflow.
     const copy = await this.#copy([...cells, ...misfits], rest).catch((error: unknown) => {
@@ -136,12 +150,30 @@ export class ForeignTables implements Tables {
   }
 
   /** Groups are made of the texts that DuckDB gets. Where it finds two of them equal, it combines their rows. */
-  #cellOf(column: ForeignColumn | undefined, aggregate: string | undefined): Omit<Cell, 'name'> {
-    if (column === undefined || aggregate === 'count') return { selected: sql`count(${column?.selected ?? sql`*`})` };
-    if (aggregate === undefined) return { ...column, selected: sql`(${column.selected}) COLLATE ${this.#binary}` };
-    const selected = column.aggregates?.[aggregate];
-    need(selected, `the database may have another ${aggregate}() of "${column.name}"`);
-    return { ...column, selected };
+  #cellOf({ term, aggregate, filter, unit }: Item, printer: TermPrinter): Omit<Cell, 'name'> & { group?: Sql } {
+    const { terms } = this.#dialect;
+    const own = term?.is === 'column' ? printer.column(term) : undefined;
+    const where = filter ? sql` FILTER (WHERE ${printer.exact(filter)})` : sql``;
+    if (term === undefined) return { selected: sql`count(*)${where}` };
+    if (aggregate === 'count')
+      return { selected: sql`count(${own?.column.selected(own.name) ?? printer.exact(term)})${where}` };
+    const cell = own?.column ?? { textOf: computedText(term) };
+    if (own && unit && term.is === 'column') {
+      need(own.column.operand && /^(month|day|hour|minute)$/.test(unit), `the database cannot truncate "${term.name}"`);
+      return { ...cell, ...terms.truncated(own.name, unit, term) };
+    }
+    if (aggregate === undefined) {
+      const selected = own?.column.selected(own.name) ?? terms.selected(printer.exact(term));
+      return { ...cell, selected: sql`(${selected}) COLLATE ${terms.binary}` };
+    }
+    const kind = kindOf(term);
+    need(
+      aggregate === 'sum'
+        ? terms.sums.includes(kind)
+        : /^(min|max)$/.test(aggregate) && !/boolean|uuid|label/.test(kind),
+      `the database may have another ${aggregate}() of ${term.type}`,
+    );
+    return { ...cell, selected: terms.selected(sql`(${sql.raw(aggregate)}(${printer.sorted(term)})${where})`) };
   }
 
   /** Copies rows into a table of DuckDB, and returns its name. `rest`: what follows the select list. */
@@ -180,50 +212,22 @@ export class ForeignTables implements Tables {
   }
 }
 
-const decoded = (cell: Cell): string => (cell.decoded ?? String)(quoted(cell.name));
+const decoded = (cell: Omit<Cell, 'selected'>): string => (cell.decoded ?? String)(quoted(cell.name));
 
-/** With another type, the whole table may compare in another way. */
-function columnOf(name: string, { columns }: Read, own: readonly ForeignColumn[]): ForeignColumn | undefined {
-  const { type } = columns.find((each) => folded(each.name) === name) ?? {};
-  return own.find((each) => folded(each.name) === name && each.type === type);
-}
+/** Refuses a computed value that DuckDB would round or misread. The rows then travel, and show which column is the cause. */
+const computedText =
+  (term: Term) =>
+  (value: unknown): string => {
+    const text = String(value);
+    const places = /\.(\d*[1-9])/.exec(text)?.[1]?.length ?? 0;
+    const isRounded = /integer|decimal/.test(kindOf(term)) && places > digitsOf(term).places;
+    if (isRounded || (isTime(term) && text.includes(' BC'))) throw new Error(`${text} does not fit ${term.type}`);
+    return text;
+  };
 
-function comparedOf({ name, compared }: ForeignColumn): Sql {
-  need(compared, `the database may compare "${name}" in another way`);
-  return compared;
-}
-
-/**
- * A filter that passes exactly the rows that DuckDB would. It asks for the operands of IN, since those have no margin.
- */
-function exactFilterOf(column: ForeignColumn, { operator, operands }: Condition): Sql {
-  if (operator.startsWith('IS')) return sql`(${column.selected}) ${sql.raw(operator)}`;
-  need(operator === 'IN' || !column.type.startsWith('ENUM'), `DuckDB may compare "${column.name}" as text`);
-  const values = operands.map((operand) => column.operandOf(operand, 'IN'));
-  need(
-    !values.includes(undefined) && values.length <= maxOperands,
-    `the database may read the values for "${column.name}" in another way`,
-  );
-  return sql`${comparedOf(column)} ${sql.raw(operator)} (${sql.join(values)})`;
-}
-
-/** Without NULLS, an index serves both directions. */
-function orderOf(column: ForeignColumn, { isDescending, hasNullsFirst }: Order): Sql {
+/** Without NULLS, an index serves both directions. An outer join may add nulls to any column. */
+function orderOf({ term, isDescending, hasNullsFirst }: Order, printer: TermPrinter, isOneTable: boolean): Sql {
+  const isNullable = !isOneTable || term.is !== 'column' || printer.column(term).column.isNullable;
   const nulls = hasNullsFirst ? 'NULLS FIRST' : 'NULLS LAST';
-  return sql`${comparedOf(column)} ${sql.raw(`${isDescending ? 'DESC' : 'ASC'} ${column.isNullable ? nulls : ''}`)}`;
-}
-
-function filterOf(read: Read, own: readonly ForeignColumn[]): Sql {
-  const filters = read.conditions.flatMap(({ column: name, operator, operands }) => {
-    const column = columnOf(name, read, own);
-    if (column === undefined) return [];
-    if (!/^(IN|[<>]=?|IS( NOT)? NULL)$/.test(operator)) throw badOptions(`Unknown operator ${operator}.`);
-    const values = operands.map((operand) => column.operandOf(operand, operator));
-    if (values.includes(undefined) || values.length > maxOperands) return [];
-    // In PostgreSQL, a row type whose fields are null is null too.
-    if (operator === 'IS NOT NULL') return sql`${column.selected} IS NOT NULL`;
-    const test = sql`${identifier(column.name)} ${sql.raw(operator)} ${values.length > 0 ? sql`(${sql.join(values)})` : sql``}`;
-    return column.unusual ? sql`(${test} OR ${column.unusual})` : test;
-  });
-  return sql.join([sql`1 = 1`, ...filters], ' AND ');
+  return sql`${printer.sorted(term)} ${sql.raw(`${isDescending ? 'DESC' : 'ASC'} ${isNullable ? nulls : ''}`)}`;
 }

@@ -14,6 +14,7 @@ import { reasonOf } from './declined.ts';
 import { Engine, type Session } from './engine.ts';
 import { exchange, sizesOf, type Stage, stageOf } from './exchange.ts';
 import { mayExchange } from './exchange-plan.ts';
+import { keyFetchesOf, withFewKeys } from './few-keys.ts';
 import { ShardGatherer } from './gather.ts';
 import { withAdvice } from './file-advice.ts';
 import { leftOutBy } from './file-tables.ts';
@@ -98,7 +99,7 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
             queries,
             exchanges,
             notExchanged,
-            declined: [...state.declined, ...(plan?.declined ?? [])],
+            declined: [...state.declined, ...(plan?.declined ?? []), ...declinedByShards(queries)],
             leftOut: leftOutBy(described),
             last: { node: ctx.node, sql: last.text },
           }
@@ -151,9 +152,19 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
   }
 }
 
+/** What the shards have kept from their databases, each reason once. */
+const declinedByShards = (queries: Explanation['queries']): Plan['declined'] =>
+  queries.flatMap(({ sql, shards }) =>
+    Array.from(new Set(shards.flatMap(({ declined }) => declined ?? [])), (reason) => ({
+      rewrite: 'in the database',
+      reason,
+      sql,
+    })),
+  );
+
 /** The queries of a plan that has not run. */
 const queriesOf = ({ sent = [], fetches }: Plan, described: readonly Description[]): Explanation['queries'] =>
-  [...sent, ...fetches].map(({ view, sql, fragment }) => ({
+  [...sent, ...keyFetchesOf(fetches), ...fetches].map(({ view, sql, fragment }) => ({
     name: view,
     sql,
     shards: [],
@@ -208,19 +219,23 @@ async function bringRows(plan: Planned, situation: Situation, shards: ShardGathe
   const { declaration, request, parsed, described, engine } = situation;
   const nodeCount = request.placement?.nodeCount ?? described.length;
   const { sent = [] } = plan;
+  const early = [...sent, ...keyFetchesOf(plan.fetches)];
   const small = await shards.gather(
     parsed.tables,
     described,
     isFresh,
-    sent.map(({ fragment }) => fragment),
+    early.map(({ fragment }) => fragment),
   );
   if (small.some(({ parts }) => bytesOf(parts) > 2 * maxSentBytes))
     throw new ClusterError('limit', 'A table that seemed small is too large to be sent to the shards.');
   const smallFiles = await shards.fetch(small);
-  const fragments = plan.fetches.map((fetch) => ({
-    ...withSent(fetch, sent, smallFiles),
-    paysUpTo: plan.joins?.includes(fetch.view) ? joinedBytes(parsed.tables, described, declaration) : undefined,
-  }));
+  const filesOf = new Map(early.map((fetch, at) => [fetch, smallFiles[at] ?? []]));
+  const fragments: Fragment[] = [];
+  for (const fetch of plan.fetches)
+    fragments.push({
+      ...withSent({ ...fetch, fragment: await withFewKeys(fetch, filesOf, situation.session) }, sent, smallFiles),
+      paysUpTo: plan.joins?.includes(fetch.view) ? joinedBytes(parsed.tables, described, declaration) : undefined,
+    });
   const first = stageOf(
     plan,
     await shards.gather(parsed.tables, described, isFresh, fragments, plan.mayExchange ? nodeCount : 1),
@@ -236,7 +251,7 @@ async function bringRows(plan: Planned, situation: Situation, shards: ShardGathe
     throw overBudget(fragments[sizes.indexOf(Math.max(...sizes))] as Fragment, shards.maxBytes, failure);
   }
   return {
-    stage: { ...stage, queries: [...stageOf({ ...plan, fetches: sent }, small).queries, ...stage.queries] },
+    stage: { ...stage, queries: [...stageOf({ ...plan, fetches: early }, small).queries, ...stage.queries] },
     files: await shards.fetch(stage.fetched),
     notExchanged: failure === undefined ? undefined : messageOf(failure),
   };

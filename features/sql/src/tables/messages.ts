@@ -14,6 +14,7 @@ import { ClusterError, type ErrorCode, messageOf } from '@muster/base';
 import type { FileKind, ReaderOptions } from './file-options.ts';
 import type { Batch } from './packed-columns.ts';
 import type { TableDescription } from './table-description.ts';
+import type { Term, Work } from './terms.ts';
 
 export type ShardId = number | string;
 
@@ -239,41 +240,23 @@ export interface Fragment extends Bound {
   readonly inputs?: readonly (readonly Uint8Array[])[];
   /** With more bytes from one shard, its join with a small table has not paid. */
   readonly paysUpTo?: number | undefined;
-  /** Another way to the same rows. */
-  readonly delegation?: Delegation;
+  /** Another way to the same rows. Version 0.6 has a `delegation` of another form, and each ignores the other's. */
+  readonly inDatabase?: Delegation;
 }
 
-/** The part of a fragment that SQLite or PostgreSQL can run on its only table. The text reads the result as its input. */
-export interface Delegation extends Bound {
-  /** The columns of that result. Without `first`, it is grouped by those without an aggregate. */
-  readonly items: readonly { readonly aggregate?: string | undefined; readonly column?: string }[];
-  readonly first?: { readonly count: number; readonly orders: readonly Order[] } | undefined;
-}
-
-export interface Order {
-  readonly column: string;
-  readonly isDescending: boolean;
-  readonly hasNullsFirst: boolean;
-}
+/** The part of a fragment that SQLite or PostgreSQL can run. The text reads the result as its input. */
+export type Delegation = Bound & Work;
 
 /** The columns and conditions that one use of a table needs. A shard may provide more, since the fragment applies its conditions itself. */
 export interface Read {
   readonly table: string;
   readonly columns: readonly Typed[];
-  readonly conditions: readonly Condition[];
+  /** For SQLite and PostgreSQL. The table is their source 0. Version 0.6 neither sends nor reads them. */
+  readonly filters?: readonly Term[];
+  /** Version 0.6 expects its own form of filters here. */
+  readonly conditions: readonly [];
   /** Of files that all nodes see, it needs all, and not the shard's share. */
   readonly isWhole?: boolean;
-}
-
-export interface Condition {
-  readonly column: string;
-  readonly operator: 'IN' | '<' | '<=' | '>' | '>=' | 'IS NULL' | 'IS NOT NULL';
-  /** An `instant` is a bound Date. The other kinds of times are texts with a cast. */
-  readonly operands: readonly {
-    readonly kind:
-      'integer' | 'decimal' | 'double' | 'boolean' | 'text' | 'instant' | 'date' | 'timestamp' | 'timestamptz';
-    readonly text: string;
-  }[];
 }
 
 export interface Typed {
@@ -350,7 +333,7 @@ export interface Sent {
   readonly bytes: number;
   /** How long the query took there. */
   readonly ms: number;
-  /** Why its SQLite or PostgreSQL has not made the groups, or chosen the first rows, itself. */
+  /** Why its SQLite or PostgreSQL has left a filter, a join, the groups or the first rows to DuckDB. */
   readonly declined?: string;
 }
 

@@ -1,14 +1,20 @@
 // Resolves the names in a query to the columns of its tables. If DuckDB might decide otherwise, it finds none.
+import type { Typed } from './messages.ts';
 import type { Table } from './schema.ts';
 import type { Cte, Expression, From, Join, Query, Select } from './tree.ts';
-import { folded, isColumn, isJoin, isSelect, ownNodesIn } from './tree.ts';
+import { column as named, folded, isColumn, isJoin, isSelect, nodesIn, ownNodesIn, replaced } from './tree.ts';
 
 /** Its identity counts: each use of a table has columns of its own. */
 export interface Column {
   readonly name: string;
   /** Undefined: it is made of two columns by USING. */
   readonly source: Source | undefined;
+  /** Of a key that is no column, but is computed from those of its source. */
+  readonly formula?: Formula;
 }
+
+/** An expression in which the name of each column is its index in some list. */
+export type Formula = Expression;
 
 /** A table, subquery or function in FROM. */
 export interface Source {
@@ -17,6 +23,8 @@ export interface Source {
   /** Undefined: it is no declared table, or its columns were renamed. */
   readonly table: Table | undefined;
   readonly columns: readonly Column[];
+  /** The keys that were computed from its columns, by their names. */
+  readonly computed: Map<string, Column>;
   /** It may have names that are not listed. */
   readonly isOpen: boolean;
 }
@@ -31,10 +39,11 @@ export interface Scope {
   readonly outer?: Scope | undefined;
 }
 
-/** A column of a result. `column`: it is that one, unchanged. */
+/** A column of a result. `column`: it is that one, unchanged. `key`: that, or the key that it computes. */
 export interface Result {
   readonly name: string;
   readonly column: Column | undefined;
+  readonly key?: Column | undefined;
 }
 
 export class NameResolver {
@@ -74,9 +83,11 @@ export class NameResolver {
     }
     const scope = this.of(query.from_table);
     const results = query.select_list.map((item): readonly Result[] | undefined => {
-      if (item.class === 'STAR') return starOf(item, scope)?.map((column) => ({ name: column.name, column }));
+      if (item.class === 'STAR')
+        return starOf(item, scope)?.map((column) => ({ name: column.name, column, key: column }));
       if (ownNodesIn(item).some(expands)) return undefined;
-      return [{ name: folded(item.alias || (item.column_names?.at(-1) ?? '')), column: resolve(scope, item) }];
+      const name = folded(item.alias || (item.column_names?.at(-1) ?? ''));
+      return [{ name, column: resolve(scope, item), key: resolveKey(scope, item) }];
     });
     return results.includes(undefined) ? undefined : (results.flat() as Result[]);
   }
@@ -111,6 +122,7 @@ export class NameResolver {
       alias: folded(from.alias ?? ''),
       table: renamed.length > 0 ? undefined : table,
       columns,
+      computed: new Map(),
       isOpen,
     };
     for (const name of names ?? []) columns.push({ name, source });
@@ -151,6 +163,46 @@ export function resolve(scope: Scope | undefined, node: Expression): Column | un
   const mayBeHere = columns.length > 0 || scope.aliases?.includes(first) || scope.isOpen;
   return mayBeHere ? undefined : resolve(scope.outer, node);
 }
+
+/** The column that an expression is, or the key that it computes from the columns of one source. */
+export function resolveKey(scope: Scope, node: Expression): Column | undefined {
+  if (isColumn(node)) return resolve(scope, node);
+  const nodes = nodesIn(node);
+  if (nodes.some((each) => /SUBQUERY|WINDOW|LAMBDA|COLLATE/.test(each.class ?? '') || expands(each))) return undefined;
+  const source = resolve(scope, nodes.find(isColumn) ?? node)?.source;
+  const formula = source && renumbered(node, (name) => source.columns.indexOf(resolve(scope, name) as Column));
+  return formula && computedKey(source, formula);
+}
+
+/** Equal formulas give the same object. */
+export function computedKey(source: Source, formula: Formula): Column {
+  const name = JSON.stringify(formula);
+  const key = source.computed.get(name) ?? { name, source, formula };
+  source.computed.set(name, key);
+  return key;
+}
+
+/** The index for which a column of a formula stands. */
+export const indexOf = (node: Expression): number => Number(node.column_names?.[0]);
+
+/** A formula in which `place` has given each column its index. Undefined: it has returned -1 for one. */
+export function renumbered(node: Expression, place: (column: Expression) => number): Formula | undefined {
+  if (nodesIn(node).some((each) => isColumn(each) && place(each) < 0)) return undefined;
+  return {
+    ...replaced(node, (each) => (isColumn(each) ? named(String(place(each)), each.alias) : undefined)),
+    alias: '',
+  };
+}
+
+/** Undefined: it is no column of a declared table. */
+export const typedOf = (column: Column | undefined): Typed | undefined =>
+  column?.source?.table?.columns[column.source.columns.indexOf(column)];
+
+/** A name for the column, after that of its source. */
+export const qualified = ({ name, source }: Column): Expression => ({
+  ...named(name),
+  column_names: [source?.alias ?? '', name],
+});
 
 /** The column of this scope that a name is, or of which it is a field. */
 export function rootOf(scope: Scope, node: Expression): Column | undefined {

@@ -8,7 +8,8 @@ import { placeOf } from '@muster/rexi';
 import type { Binder } from './binder.ts';
 import { need, reasonOf } from './declined.ts';
 import type { Session } from './engine.ts';
-import { asOneShard, firstRowsIn, groupsIn } from './foreign-plan.ts';
+import { type FewKeys, keyQueriesOf, type KeyQuery } from './few-keys.ts';
+import { filtersOf, splitForDatabase, workOf } from './foreign-plan.ts';
 import type { Functions } from './functions.ts';
 import type { Checked } from './guard.ts';
 import type {
@@ -22,13 +23,15 @@ import type {
   ShardId,
   Typed,
 } from './messages.ts';
-import { NameResolver, type Scope, type Source } from './name-resolver.ts';
+import { type Column, NameResolver, type Scope, type Source, typedOf } from './name-resolver.ts';
 import { inputName, type View, withRows } from './parts.ts';
-import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
+import { conditionsOf, filteredBy, type Link, linksIn, usesIn, withImplied } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';
 import { withCollations } from './shard-data.ts';
 import { allGathered, gathered, type Split, splitGroups, splitJoin, splitTop } from './splits.ts';
-import { equated, isGrouped, type Knowledge, ofQuery, spreadOf } from './spread.ts';
+import { isGrouped, ofQuery, spreadOf } from './spread.ts';
+import { areKeys, type Translating } from './term-builder.ts';
+import { maxOperands, reasonIn } from './terms.ts';
 import type { Cte, Expression, From, Node, Query, Select } from './tree.ts';
 import * as tree from './tree.ts';
 
@@ -39,6 +42,7 @@ export interface Fetch extends View {
   readonly fragment: Fragment;
   /** If it has a join, it may send more rows than its tables have. */
   readonly mayMultiply?: boolean;
+  readonly fewKeys?: readonly FewKeys[];
 }
 
 export interface Plan {
@@ -83,6 +87,10 @@ export interface Planning {
   readonly keepsCollations?: boolean;
   /** The tables that are in SQLite or PostgreSQL. */
   readonly foreign?: readonly string[];
+  /** If small tables count as whole here: the planning in which they are sharded. */
+  readonly original?: Planning;
+  /** It plans a query for the keys of a join, which waits for no further keys. */
+  readonly isForKeys?: boolean;
 }
 
 /** A table that is fetched by itself. */
@@ -91,6 +99,7 @@ interface Scan {
   readonly from: From;
   readonly table: Table;
   readonly filters: readonly Expression[];
+  readonly keys?: readonly KeyQuery[];
 }
 
 /** The context that a subquery gets from the queries around it. */
@@ -104,10 +113,12 @@ export class Planner {
   readonly #planning: Planning;
   readonly #session: Session;
   readonly #names: NameResolver;
-  readonly #knowledge: Knowledge;
+  readonly #knowledge: Translating;
   readonly #fetches: Fetch[] = [];
   readonly #scans: Scan[] = [];
   readonly #declined: Plan['declined'][number][] = [];
+  /** The columns for which a database finds the keys of a join by itself. */
+  readonly #narrowedInDatabase = new Set<Column>();
   #views = 0;
   #steps = 0;
   #isTentative = false;
@@ -123,6 +134,10 @@ export class Planner {
       values: statement.values,
       joins: !without.includes('joins'),
       spreads: new Map(),
+      session,
+      settings: planning.shards[0]?.settings ?? {},
+      // SQLite and PostgreSQL would drop texts that only DuckDB's collation finds equal.
+      foreign: this.#hasDefaultCollation ? [] : (planning.foreign ?? []),
     };
   }
 
@@ -220,11 +235,9 @@ export class Planner {
         this.#needPortable(split.shards, this.#planning.keepsCollations && !split.isTentative);
         const { view, columns, last } = await this.#halves(split, results);
         const fetch = await this.#fetch(view, columns, columns, split.shards, split.only);
-        const delegation = await this.#delegationOf(split.shards, fetch);
         const reduces = rewrite === 'partial aggregates' || split.shards.modifiers.length > 0;
-        const fragment = delegation ? { ...fetch.fragment, delegation } : fetch.fragment;
-        this.#fetches.push({ ...fetch, fragment, mayMultiply: !reduces });
-        this.#isTentative ||= split.isTentative === true || delegation !== undefined;
+        this.#fetches.push({ ...(await this.#delegated(split.shards, fetch)), mayMultiply: !reduces });
+        this.#isTentative ||= split.isTentative === true;
         return last;
       });
       if (last !== undefined) return last;
@@ -265,28 +278,31 @@ export class Planner {
     return { view, columns, last };
   }
 
-  /** Undefined: SQLite or PostgreSQL can do no more for this query of a shard than to filter. */
-  async #delegationOf(query: Query, { columns: results, fragment }: Fetch): Promise<Delegation | undefined> {
-    const { foreign, functions, shards } = this.#planning;
-    const reads = fragment.reads.filter(({ table }) => foreign?.includes(table));
-    if (reads.length === 0 || this.#hasDefaultCollation || !this.#allows('database') || !tree.isSelect(query))
-      return undefined;
-    if (query.modifiers.length === 0 && !isGrouped(query, functions)) return undefined;
-    return this.#attempt('in the database', query, async () => {
-      const knowledge = asOneShard(query, this.#knowledge);
-      const groups = groupsIn(query, results, knowledge, this.#session);
-      if (groups === undefined) {
-        const first = firstRowsIn(query, results, knowledge, shards[0]?.settings);
-        const { name: view, columns } = knowledge.table;
-        const sent = (reads[0] as Read).columns.map(({ name }) => name);
-        const text = withRows(fragment.text, { view, columns, sent }, inputName(0));
-        return { text, values: fragment.values, items: sent.map((name) => ({ column: tree.folded(name) })), first };
-      }
-      const { view, columns, last } = await this.#halves(groups.split, results);
-      const { text, values } = (await this.#fetch(view, results, results, last)).fragment;
-      const sent = columns.map(({ name }) => name);
-      return { text: withRows(text, { view, columns, sent }, inputName(0)), values, items: groups.items };
-    });
+  /** Lets SQLite or PostgreSQL do more for this query of a shard than to filter, if they can. */
+  async #delegated(query: Query, fetch: Fetch): Promise<Fetch> {
+    const { columns: results, fragment } = fetch;
+    const { foreign, functions } = this.#knowledge;
+    const isForeign = fragment.reads.some(({ table }) => foreign.includes(table));
+    if (!isForeign || !this.#allows('database') || !tree.isSelect(query)) return fetch;
+    if (query.modifiers.length === 0 && !isGrouped(query, functions)) return fetch;
+    const inDatabase = await this.#attempt('in the database', query, () => this.#delegationOf(query, results));
+    this.#isTentative ||= inDatabase !== undefined;
+    return inDatabase ? { ...fetch, fragment: { ...fragment, inDatabase } } : fetch;
+  }
+
+  async #delegationOf(query: Select, results: readonly Typed[]): Promise<Delegation> {
+    const split = splitForDatabase(query, results, this.#knowledge);
+    const types = await this.#describe(split.shards);
+    need(types, 'DuckDB does not accept the half for the database');
+    const { work, columns, list } = await workOf(split.shards as Select, types, this.#knowledge);
+    const view = this.#nextView();
+    this.#planning.binder.declare(view, columns);
+    const named = types.map(({ type }, at) => ({ name: gathered(at), type }));
+    const last = await split.last(tree.subquery(tree.select(list, tree.table(view))), named);
+    need(haveSameTypes(await this.#describe(last), results), 'the halves do not give the same types');
+    const { text, values } = (await this.#fetch(view, results, results, last)).fragment;
+    const sent = columns.map(({ name }) => name);
+    return { ...work, text: withRows(text, { view, columns, sent }, inputName(0)), values };
   }
 
   /** Keeps the query for the last stage, and rewrites what it reads. */
@@ -300,6 +316,7 @@ export class Planner {
     const body = { ...query, cte_map: null };
     const own = tree.nodesIn(Object.values(body), (node) => !tree.isQuery(node) && !pushed.has(node));
     const correlated = new Set<Node>(tree.isSelect(query) ? tree.ownNodesIn(query.where_clause) : []);
+    const keys = this.#keyQueriesOf(query);
     for (const node of own) {
       const table = tree.isTable(node) ? this.#names.tables.get(node.table_name) : undefined;
       if (table !== undefined) {
@@ -309,6 +326,9 @@ export class Planner {
           from: node,
           table,
           filters: filters.get(this.#names.of(node).sources[0] as Source) ?? [],
+          keys: keys.filter(
+            (each) => each.narrowed.source?.from === node && !this.#narrowedInDatabase.has(each.narrowed),
+          ),
         });
         changes.set(node, { ...node, ...tree.table(view, node.alias) });
       } else if (tree.isQuery(node)) {
@@ -341,15 +361,20 @@ export class Planner {
     const placed = this.#allows('filters') ? conditionsOf(query, this.#names, outer.scope) : [];
     const add = (source: Source, condition: Expression): unknown =>
       filters.set(source, [...(filters.get(source) ?? []), condition]);
-    for (const each of placed) {
+    for (const each of this.#knowledge.joins ? withImplied(placed) : placed) {
       const source = filteredBy(each);
       if (source === undefined || !(await this.#canFilter(source, each.condition))) continue;
       add(source, each.condition);
       pushed.add(each.condition);
     }
-    for (const each of this.#knowledge.joins ? placed : []) {
-      const [source, condition] = narrowing(each, filters) ?? [];
-      if (source && condition && (await this.#canFilter(source, condition))) add(source, condition);
+    for (const link of this.#knowledge.joins ? linksIn(placed) : []) {
+      const isInDatabase = [link.narrowed, link.partner].every(({ source }) =>
+        this.#knowledge.foreign.includes(source?.table?.name ?? ''),
+      );
+      const [source, condition] = narrowing(link, filters, isInDatabase) ?? [];
+      if (!source || !condition || !(await this.#canFilter(source, condition))) continue;
+      add(source, condition);
+      if (isInDatabase) this.#narrowedInDatabase.add(link.narrowed);
     }
     return { pushed, filters };
   }
@@ -397,11 +422,23 @@ export class Planner {
     need(!call, `${call?.function_name ?? call?.column_names?.[0]} may differ between shards`);
   }
 
-  #fetchScan({ view, from, table, filters }: Scan, isRead: (column: Typed) => boolean): Promise<Fetch> {
+  async #fetchScan(
+    { view, from, table, filters, keys = [] }: Scan,
+    isRead: (column: Typed) => boolean,
+  ): Promise<Fetch> {
     const sent = table.columns.filter(isRead);
     const list = sent.length > 0 ? sent.map(({ name }) => tree.column(name)) : [tree.constant('BOOLEAN', true)];
     const query = tree.select(list, { ...from, column_name_alias: [] }, tree.allOf(filters));
-    return this.#fetch(view, table.columns, sent, query, spreadOf(query, this.#knowledge)?.only);
+    const fetch = await this.#fetch(view, table.columns, sent, query, spreadOf(query, this.#knowledge)?.only);
+    // The reads of its subqueries follow.
+    const own = fetch.fragment.reads[0] as Read;
+    return { ...fetch, fewKeys: [...(fetch.fewKeys ?? []), ...(await this.#fewKeys(keys, own))] };
+  }
+
+  #keyQueriesOf(query: Query): KeyQuery[] {
+    const { foreign, joins } = this.#knowledge;
+    const applies = foreign.length > 0 && joins && this.#allows('database') && !this.#planning.isForKeys;
+    return applies && tree.isSelect(query) ? keyQueriesOf(query, this.#knowledge) : [];
   }
 
   async #fetch(
@@ -421,12 +458,60 @@ export class Planner {
     const hasStates = tree.nodesIn(query).some((node) => node.export_state);
     const text = `${unify.length > 0 ? `WITH ${unify.join(', ')} ` : ''}SELECT ${casts.join(', ') || '*'} FROM (${sql}) AS fragment${names}${hasStates ? sameBuild(this.#session) : ''}`;
     const shards = tables.some(({ isSharded }) => isSharded) ? this.#shardsOf(only) : [this.#anyShard()];
-    // SQLite and PostgreSQL would drop texts that only DuckDB's collation finds equal.
-    const reads = readsOf(closed, this.#names, all).map((read) =>
-      this.#hasDefaultCollation ? { ...read, conditions: [] } : read,
-    );
+    const { reads, fewKeys } = await this.#readsOf(closed);
     const fragment = { text, values, shards, reads };
-    return { view, columns, sent: sent.map(({ name }) => name), sql, fragment };
+    return { view, columns, sent: sent.map(({ name }) => name), sql, fragment, fewKeys };
+  }
+
+  /** The columns and rows that SQLite, PostgreSQL and CSV files must provide for a query. */
+  async #readsOf(whole: Query): Promise<{ reads: Read[]; fewKeys: FewKeys[] }> {
+    const { foreign } = this.#knowledge;
+    const reads: Read[] = [];
+    const fewKeys: FewKeys[] = [];
+    for (const { from, query, reads: isRead } of usesIn(whole)) {
+      const table = this.#names.tables.get(from.table_name);
+      if (table === undefined) continue;
+      const isForeign = foreign.includes(table.name) && tree.isSelect(query);
+      const filters = isForeign ? await filtersOf(from, query, this.#knowledge) : [];
+      for (const reason of new Set(filters.flatMap((filter) => reasonIn(filter) ?? [])))
+        this.#declined.push({ rewrite: 'filter in the database', reason: `on ${table.name}, ${reason}` });
+      const columns = table.columns.filter(isRead);
+      const read: Read = { table: table.name, columns, filters, conditions: [], isWhole: !table.isSharded };
+      reads.push(read);
+      // The database finds the keys of its own tables by itself.
+      const keys = (isForeign ? this.#keyQueriesOf(query) : []).filter(
+        (each) => each.narrowed.source?.from === from && !foreign.includes(each.query.from_table.table_name ?? ''),
+      );
+      fewKeys.push(...(await this.#fewKeys(keys, read)));
+    }
+    return { reads, fewKeys };
+  }
+
+  async #fewKeys(keys: readonly KeyQuery[], read: Read): Promise<FewKeys[]> {
+    const found = [];
+    for (const { narrowed, query } of keys) {
+      const column = typedOf(narrowed) as Typed;
+      const planner = new Planner({ ...(this.#planning.original ?? this.#planning), isForKeys: true });
+      planner.#views = this.#views;
+      const fetch = await this.#attempt('few keys', query, () => planner.#keysOf(query, column));
+      this.#views = planner.#views;
+      if (fetch !== undefined) found.push({ read, column, fetch });
+    }
+    this.#isTentative ||= found.length > 0;
+    return found;
+  }
+
+  /** Fetches the values of a query, up to one more than count as few. */
+  async #keysOf(query: Select, sought: Typed): Promise<Fetch> {
+    this.#needPortable(query);
+    const { only } = ofQuery(query, this.#knowledge);
+    const [key] = (await this.#describe(query)) ?? [];
+    need(key, 'it needs columns of the query around it');
+    need(areKeys(sought, key), `it looks for ${sought.type} among ${key.type}`);
+    const limit = tree.constant('INTEGER', maxOperands + 1);
+    const first = { ...query, modifiers: [{ type: 'LIMIT_MODIFIER', limit, offset: null, limit_type: 'ROW_COUNT' }] };
+    const columns = [{ name: gathered(0), type: key.type }];
+    return this.#delegated(first, await this.#fetch(this.#nextView(), columns, columns, first, only));
   }
 
   get #hasDefaultCollation(): boolean {
@@ -497,17 +582,20 @@ const sameBuild = ({ api }: Session): string =>
 const haveSameTypes = (some: readonly Typed[] | undefined, others: readonly Typed[]): boolean =>
   some?.length === others.length && some.every(({ type }, at) => type === others[at]?.type);
 
-/** Of `a.x = b.y`, where b is a whole table with filters: a needs only the rows with `x IN (SELECT y FROM b WHERE …)`. */
-function narrowing({ condition, scope, sources }: Placed, filters: Outer['filters']): [Source, Expression] | undefined {
-  const pair = equated(condition, scope);
-  const at = pair.findIndex((column) => column?.source?.table?.isSharded && sources.includes(column.source));
-  const [narrowed, partner] = [pair[at], pair[1 - at]];
-  if (!narrowed?.source || partner?.source?.table?.isSharded !== false || !filters.has(partner.source))
-    return undefined;
-  const [a, b] = [narrowed, partner].map(({ name, source }) =>
-    source?.table?.columns.find((each) => tree.folded(each.name) === name),
-  );
-  if (a?.type !== b?.type) return undefined;
+/**
+ * Of `a.x = b.y`, where b has filters: a needs only the rows with `x IN (SELECT y FROM b WHERE …)`. That pays if b is a
+ * whole table, or if both are in one database and meet on their shard columns.
+ */
+function narrowing(
+  { narrowed, partner }: Link,
+  filters: Outer['filters'],
+  isInDatabase: boolean,
+): [Source, Expression] | undefined {
+  const areColocated =
+    isInDatabase && [narrowed, partner].every(({ name, source }) => source?.table?.key?.column === name);
+  if (!narrowed.source?.table?.isSharded || !partner.source?.table) return undefined;
+  if (partner.source.table.isSharded && !areColocated) return undefined;
+  if (!filters.has(partner.source) || typedOf(narrowed)?.type !== typedOf(partner)?.type) return undefined;
   const node = tree.select(
     [tree.column(partner.name)],
     partner.source.from,

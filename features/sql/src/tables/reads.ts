@@ -1,11 +1,20 @@
 // Finds the columns that a statement needs of each table, and the conditions that concern that table alone.
-import type { Condition, Read, Typed } from './messages.ts';
-import { type NameResolver, resolve, rootOf, type Scope, type Source } from './name-resolver.ts';
-import { type Knowledge, optionsOf } from './spread.ts';
-import type { Expression, From, Query, Select } from './tree.ts';
+import type { Typed } from './messages.ts';
 import {
+  type Column,
+  type NameResolver,
+  qualified,
+  resolve,
+  rootOf,
+  type Scope,
+  type Source,
+  typedOf,
+} from './name-resolver.ts';
+import { equated } from './spread.ts';
+import type { Expression, From, Join, Query, Select } from './tree.ts';
+import {
+  column,
   conjunctsOf,
-  constant,
   folded,
   isColumn,
   isJoin,
@@ -14,8 +23,9 @@ import {
   isSelect,
   isTable,
   nodesIn,
+  operandsOf,
   ownNodesIn,
-  valueOf,
+  replaced,
 } from './tree.ts';
 
 /** One use of a table or view, and a test of whether the statement may read a column of it. */
@@ -104,8 +114,8 @@ export function conditionsOf(query: Select, names: NameResolver, outer?: Scope):
     };
     return isPlain(from) ? (sides[from.join_type as 'INNER'] ?? []).flatMap(kept) : [];
   };
-  const place = (tree: Expression | null, scope: Scope, sides: readonly From[]): Placed[] =>
-    conjunctsOf(tree).map((condition) => ({ condition, scope, sources: sides.flatMap(kept) }));
+  const place = (conditions: readonly Expression[], scope: Scope, sides: readonly From[]): Placed[] =>
+    conditions.map((condition) => ({ condition, scope, sources: sides.flatMap(kept) }));
   const ofJoins = (from: From): Placed[] => {
     if (!isJoin(from)) return [];
     const sides = {
@@ -116,11 +126,25 @@ export function conditionsOf(query: Select, names: NameResolver, outer?: Scope):
       RIGHT: [from.left],
     };
     const own = isPlain(from)
-      ? place(from.condition, names.inCondition(from), sides[from.join_type as 'INNER'] ?? [])
+      ? place(joinConditions(from, names), names.inCondition(from), sides[from.join_type as 'INNER'] ?? [])
       : [];
     return [...own, ...ofJoins(from.left), ...ofJoins(from.right)];
   };
-  return [...place(query.where_clause, names.inSelect(query, outer), [query.from_table]), ...ofJoins(query.from_table)];
+  return [
+    ...place(conjunctsOf(query.where_clause), names.inSelect(query, outer), [query.from_table]),
+    ...ofJoins(query.from_table),
+  ];
+}
+
+/** The parts of ON, or the equations that USING stands for. */
+export function joinConditions(join: Join, names: NameResolver): Expression[] {
+  const equations = join.using_columns.map((name) => {
+    const [left, right] = [join.left, join.right].map((side) =>
+      qualified(resolve(names.of(side), column(name)) ?? { name: '', source: undefined }),
+    );
+    return { class: 'COMPARISON', type: 'COMPARE_EQUAL', left, right } as Expression;
+  });
+  return [...conjunctsOf(join.condition), ...equations];
 }
 
 /** The declared table that a condition can filter, because it names no other. */
@@ -131,93 +155,59 @@ export function filteredBy({ condition, scope, sources }: Placed): Source | unde
   return source?.table && isAlone && sources.includes(source) ? source : undefined;
 }
 
-/** The columns and conditions that SQLite, PostgreSQL and CSV files must provide for a query. */
-export function readsOf(tree: Query, names: NameResolver, values: readonly unknown[]): Read[] {
-  return usesIn(tree).flatMap(({ from, query, reads }) => {
-    const table = names.tables.get(from.table_name);
-    if (table === undefined) return [];
-    const placed = isSelect(query) ? conditionsOf(query, names).filter((each) => filteredBy(each)?.from === from) : [];
-    const conditions = placed.flatMap((each) => simplified(each, values));
-    return [{ table: table.name, columns: table.columns.filter(reads), conditions, isWhole: !table.isSharded }];
+/** An equation by which the table of `narrowed` needs only the rows whose value `partner` has too. */
+export interface Link {
+  readonly narrowed: Column;
+  readonly partner: Column;
+  readonly placed: Placed;
+}
+
+export function linksIn(all: readonly Placed[]): Link[] {
+  return all.flatMap((placed) => {
+    const pair = equated(placed.condition, placed.scope);
+    return pair.flatMap((narrowed, at) => {
+      const partner = pair[1 - at];
+      const source = narrowed?.source;
+      const isLink =
+        !narrowed?.formula &&
+        !partner?.formula &&
+        source?.table &&
+        placed.sources.includes(source) &&
+        partner?.source &&
+        partner.source !== source;
+      return narrowed && isLink ? { narrowed, partner, placed } : [];
+    });
   });
 }
 
-/** Whether the conditions that `readsOf` finds are all of WHERE. */
-export function hasOnlyConditions(query: Select, { names, values }: Knowledge): boolean {
-  const isList = (node: Select): boolean =>
-    node.from_table.type === 'EMPTY' && !(node.where_clause ?? node.having ?? node.qualify ?? node.modifiers[0]);
-  return (
-    nodesIn(query.where_clause).filter(isSelect).every(isList) &&
-    conditionsOf(query, names).every(
-      (each) => filteredBy(each) && simplified(each, values).length === (each.condition.lower ? 2 : 1),
-    )
-  );
+/** Adds the filters that equations pass on: with `a.x = b.y AND b.y < 5`, also `a.x < 5`. */
+export function withImplied(all: readonly Placed[]): Placed[] {
+  const links = linksIn(all).filter(({ narrowed, partner }) => {
+    const [a, b] = [narrowed, partner].map(typedOf);
+    return a?.type === b?.type && !a?.collation && !b?.collation;
+  });
+  const implied = all.flatMap((filter) => {
+    const [tested, ...others] = nodesIn(filter.condition)
+      .filter(isColumn)
+      .map((node) => resolve(filter.scope, node));
+    if (!filteredBy(filter) || others.some((other) => other !== tested) || !onlyCompares(filter.condition)) return [];
+    const reached = new Set([tested]);
+    const found: Placed[] = [];
+    for (const column of reached)
+      for (const { narrowed, partner, placed } of links) {
+        if (partner !== column || reached.has(narrowed)) continue;
+        reached.add(narrowed);
+        const condition = replaced(filter.condition, (node) => (isColumn(node) ? qualified(narrowed) : undefined));
+        found.push({ ...placed, condition });
+      }
+    return found;
+  });
+  return [...all, ...implied];
 }
 
-const comparisons = new Map<string | undefined, Condition['operator']>([
-  ['COMPARE_LESSTHAN', '<'],
-  ['COMPARE_LESSTHANOREQUALTO', '<='],
-  ['COMPARE_GREATERTHAN', '>'],
-  ['COMPARE_GREATERTHANOREQUALTO', '>='],
-]);
-
-/** The comparisons of a column with values that a condition consists of. */
-function simplified({ condition, scope }: Placed, values: readonly unknown[]): Condition[] {
-  const of = (
-    operator: Condition['operator'],
-    [tested, ...others]: readonly (Expression | undefined)[],
-    given = values,
-  ): Condition[] => {
-    const column = tested && resolve(scope, tested)?.name;
-    const operands = others.flatMap((other) => (other && operandOf(other, given)) ?? []);
-    return column !== undefined && operands.length === others.length ? [{ column, operator, operands }] : [];
-  };
-  const [sought, list] = searchIn(condition);
-  const items = values[Number(list?.identifier) - 1];
-  if (Array.isArray(items) && items.length > 0)
-    return of('IN', [sought, ...items.map((_, at) => ({ class: 'PARAMETER', identifier: String(at + 1) }))], items);
-  const { type, left, right, input, lower, upper, children = [] } = condition;
-  const comparison = comparisons.get(type);
-  if (comparison !== undefined) return of(comparison, [left, right]);
-  if (type === 'COMPARE_BETWEEN') {
-    // DuckDB gives all three one type, so it reads the offset of a text only beside a timestamptz.
-    const bounds = [...of('>=', [input, lower]), ...of('<=', [input, upper])];
-    const mayBeLifted = bounds.length < 2 || bounds.some(({ operands }) => operands[0]?.kind === 'timestamptz');
-    return bounds.filter(
-      ({ operands: [bound] }) =>
-        !(mayBeLifted && bound?.kind === 'text' && /(Z|:[\d.]+ ?[+-][\d:]+)$/.test(bound.text)),
-    );
-  }
-  if (isColumn(condition)) return of('IN', [condition, constant('BOOLEAN', true)]);
-  if (type === 'OPERATOR_NOT') return of('IN', [children[0], constant('BOOLEAN', false)]);
-  if (type === 'OPERATOR_IS_NULL') return of('IS NULL', children);
-  return type === 'OPERATOR_IS_NOT_NULL' ? of('IS NOT NULL', children) : of('IN', optionsOf(condition));
-}
-
-/** The two sides of `x IN list` or `x = ANY(list)`, which DuckDB parses as a call and as a subquery. */
-function searchIn(node: Expression): (Expression | undefined)[] {
-  const given = (call: Expression | undefined, name: string): Expression[] =>
-    call?.function_name === name ? (call.arguments ?? []).map(({ expression }) => expression) : [];
-  const query = node.subquery_type === 'ANY' && node.comparison_type === 'COMPARE_EQUAL' && node.subquery?.node;
-  return query && isSelect(query)
-    ? [node.child ?? undefined, ...given(query.select_list[0], 'unnest')]
-    : given(node, 'contains').toReversed();
-}
-
-function operandOf(node: Expression, values: readonly unknown[]): Condition['operands'][number] | undefined {
-  if (node.class === 'CAST' && node.child && !node.type_expr?.children?.length) {
-    const kind = folded(node.type_expr?.type_name ?? '').replace(' with time zone', 'tz');
-    const inner = operandOf(node.child, values);
-    const isTime = kind === 'date' || kind === 'timestamp' || kind === 'timestamptz';
-    return isTime && (inner?.kind === 'text' || inner?.kind === 'instant') ? { kind, text: inner.text } : undefined;
-  }
-  const value: unknown = valueOf(node, values) ?? values[Number(node.identifier) - 1];
-  if (value instanceof Date) return { kind: 'instant', text: value.toJSON() };
-  const bound = ({ string: 'text', bigint: 'integer', number: 'double', boolean: 'boolean' } as const)[
-    typeof value as 'string'
-  ];
-  if (bound) return { kind: bound, text: String(value) };
-  const { kind, text = '' } = node.literal ?? {};
-  if (kind === 'BOOLEAN') return { kind: 'boolean', text };
-  return kind === 'NUMERIC' && /^-?\d{1,9}\.\d{1,6}$/.test(text) ? { kind: 'decimal', text } : undefined;
+/** A function could tell equal values apart, such as 0 and -0, or fail for those of another table. */
+function onlyCompares(node: Expression): boolean {
+  if (isColumn(node) || !nodesIn(node).some((each) => isColumn(each) || isQuery(each))) return true;
+  const compares = /^(COMPARE_|CONJUNCTION_|OPERATOR_NOT)/.test(node.type ?? '') || node.function_name === '~~';
+  return compares && operandsOf(node).every(onlyCompares);
 }

@@ -4,6 +4,7 @@ import { badOptions } from '@muster/base';
 import type { Sharding } from './declaration.ts';
 import type { Session } from './engine.ts';
 import type { Description, Restriction, ShardId, TableFacts, Typed } from './messages.ts';
+import type { Formula } from './name-resolver.ts';
 import { folded, quoted } from './tree.ts';
 
 /** The shard column: rows with equal values in columns of one `domain` are on the same shard. Nulls may be anywhere. */
@@ -24,6 +25,8 @@ export interface Table {
   readonly key: ShardKey | undefined;
   /** After an exchange: rows that agree in all of these columns, also in nulls, are on one shard. */
   readonly together?: readonly string[] | undefined;
+  /** The names in `key` and `together` that are no columns, with their formulas over `columns`. */
+  readonly formulas?: ReadonlyMap<string, Formula>;
   /** Every shard has exactly these columns. */
   readonly isUniform: boolean;
 }

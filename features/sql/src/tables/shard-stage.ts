@@ -123,7 +123,7 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     if (fragment.shards?.includes(id) === false) continue;
     const began = performance.now();
     await checkQuery(declaration, fragment.text, fragment.inputs?.length ?? 0, ctx);
-    if (fragment.delegation) await checkQuery(declaration, fragment.delegation.text, 1, ctx);
+    if (fragment.inDatabase) await checkQuery(declaration, fragment.inDatabase.text, 1, ctx);
     const max = Math.min(budget, fragment.paysUpTo ?? Infinity);
     const write = async () => {
       const { text, values, ...remarks } = await queryOf(data, fragment, [index, known.length], ctx);
@@ -151,16 +151,17 @@ async function queryOf(
   share: readonly [number, number],
   ctx: JobContext,
 ): Promise<Bound & Pick<Sent, 'declined'>> {
-  const {
-    delegation,
-    reads: [read],
-  } = fragment;
+  const { inDatabase, reads } = fragment;
+  const reasons = [];
   try {
-    const rows = delegation && read && (await data.of(read.table).delegate?.(read, delegation));
-    return rows ? defining(delegation, new Map([[inputName(0), rows]])) : await withTables(data, fragment, share, ctx);
+    const rows = inDatabase && reads[0] && (await data.of(reads[0].table).delegate?.(inDatabase));
+    if (rows) return defining(inDatabase, new Map([[inputName(0), rows]]));
   } catch (error) {
-    return { declined: reasonOf(error), ...(await withTables(data, fragment, share, ctx)) };
+    reasons.push(reasonOf(error));
   }
+  const query = await withTables(data, fragment, share, ctx);
+  reasons.push(...reads.flatMap(({ table }) => data.of(table).takeReasons?.() ?? []));
+  return reasons.length > 0 ? { ...query, declined: [...new Set(reasons)].join('; ') } : query;
 }
 
 async function withTables(

@@ -78,7 +78,8 @@ export async function planWithSmall(
     apart.push(name);
   }
   need(apart.length > 0, 'no table is known to be small beside a large one');
-  const plan = await new Planner({ ...planning, tables }).rewritten(results);
+  const foreign = planning.foreign?.filter((name) => !apart.includes(name)) ?? [];
+  const plan = await new Planner({ ...planning, tables, foreign, original: planning }).rewritten(results);
   const joins = plan?.fetches.filter((fetch) => readsLarge(fetch) && apart.some((name) => reads(fetch, name)));
   need(
     plan && joins?.length,

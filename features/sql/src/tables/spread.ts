@@ -3,7 +3,8 @@
 // joins, filters and groups, and checks that rows which must meet are on the same shard.
 import { need, reasonOf } from './declined.ts';
 import type { Functions } from './functions.ts';
-import { type Column, type NameResolver, resolve, rootOf, type Scope } from './name-resolver.ts';
+import type { Column, Formula, NameResolver, Scope, Source } from './name-resolver.ts';
+import { computedKey, indexOf, renumbered, resolve, resolveKey, rootOf } from './name-resolver.ts';
 import type { Expression, From, Join, Query, Select } from './tree.ts';
 import { column, conjunctsOf, folded, isColumn, isJoin, isSelect, modifierOf, ownNodesIn, valueOf } from './tree.ts';
 
@@ -13,13 +14,15 @@ interface Key {
   readonly hasNulls: boolean;
 }
 
+/** The index of a column of a result, or a formula over those. */
+type Place = number | Formula;
+
 export interface Spread {
   /** False: every shard gets the same rows. True: the rows of all shards together are the result. */
   readonly isSharded: boolean;
-  /** For each column of the result. */
-  readonly keys: readonly (Key | undefined)[];
+  readonly keys: readonly (readonly [Place, Key])[];
   /** After an exchange: rows that agree in all columns of one of these lists, also in nulls, are on one shard. */
-  readonly together?: readonly (readonly number[])[] | undefined;
+  readonly together?: readonly (readonly Place[])[] | undefined;
   /** Only the shards of these keys of the ring have rows. Undefined: any may. */
   readonly only?: readonly string[] | undefined;
   /** For each row of the outer query, the shard of that row has all that this subquery reads. */
@@ -44,6 +47,8 @@ export interface Knowledge {
    * double with each.
    */
   readonly spreads: Map<Query, Spread>;
+  /** The first half of a split runs in the database of one shard, where all rows meet. */
+  readonly isInDatabase?: boolean;
 }
 
 /** Undefined: the shards cannot run this query each by itself. */
@@ -58,6 +63,7 @@ export function spreadOf(query: Query, knowledge: Knowledge): Spread | undefined
 
 /** With `rowsOnly`, the query's grouping, order and limit do not count. @throws Declined unless each shard has some of its rows */
 export function shardedSpreadOf(query: Query, knowledge: Knowledge, { rowsOnly = false } = {}): Spread {
+  if (knowledge.isInDatabase) return whole;
   const spread = rowsOnly && isSelect(query) ? new Block(query, knowledge).rows : ofQuery(query, knowledge);
   need(spread.isSharded, 'it reads only whole tables');
   return spread;
@@ -69,6 +75,7 @@ export function keyTest(
   knowledge: Knowledge,
   groups: readonly Expression[],
 ): (node: Expression) => boolean {
+  if (knowledge.isInDatabase) return () => false;
   const block = new Block(query, knowledge);
   return (node) => block.keyOf(node) !== undefined || block.areTogether([...groups, node]);
 }
@@ -189,30 +196,32 @@ class Block {
         'it is not grouped by a shard column without nulls',
       );
     }
-    const results = names.resultsOf(query)?.map((result) => result.column) ?? [];
-    const keys = results.map((result) => result && this.#keys.get(result));
+    const results = names.resultsOf(query)?.map((result) => result.key) ?? [];
+    const keys = [...this.#keys].flatMap(([each, key]) =>
+      placesOf(each, results).map((place) => [place, key] as const),
+    );
     const together = this.#together
-      .map((list) => list.map((each) => results.indexOf(each)))
-      .filter((list) => !list.includes(-1));
+      .map((list) => list.map((each) => placesOf(each, results)[0]))
+      .filter((list): list is Place[] => !list.includes(undefined));
     need(!modifierOf(query, 'ORDER'), 'it has ORDER BY');
     need(
       windows.every(({ partitions = [] }) => partitions.some(isKey) || this.areTogether(partitions)),
       'a window is not partitioned by a shard column without nulls',
     );
     need(
-      !distinct || together.length > 0 || keys.some((key) => key?.hasNulls === false),
+      !distinct || together.length > 0 || keys.some(([, key]) => !key.hasNulls),
       'its DISTINCT has no shard column without nulls',
     );
     return { ...this.rows, keys, together };
   }
 
   areTogether(nodes: readonly Expression[]): boolean {
-    const columns = nodes.map((node) => resolve(this.#scope, node));
+    const columns = nodes.map((node) => resolveKey(this.#scope, node));
     return this.#together.some((list) => list.every((each) => columns.includes(each)));
   }
 
   keyOf(node: Expression): Key | undefined {
-    const found = resolve(this.#scope, node);
+    const found = resolveKey(this.#scope, node);
     return found && this.#keys.get(found);
   }
 
@@ -220,12 +229,14 @@ class Block {
   #from(from: From): From[] {
     if (isJoin(from)) return this.#join(from);
     const spread = this.#spreadOfSource(from);
-    const { columns } = this.#knowledge.names.of(from);
-    const lists = spread.together?.map((list) => list.map((at) => columns[at] as Column)) ?? [];
+    const source = this.#knowledge.names.of(from).sources[0] as Source;
+    const columnAt = (place: Place): Column | undefined =>
+      typeof place === 'number' ? source.columns[place] : computedKey(source, place);
+    const lists = spread.together?.map((list) => list.map(columnAt) as Column[]) ?? [];
     this.#together = [...this.#together, ...lists];
-    for (const [at, each] of columns.entries()) {
-      const key = spread.keys[at];
-      if (key !== undefined) this.#keys.set(each, key);
+    for (const [place, key] of spread.keys) {
+      const found = columnAt(place);
+      if (found !== undefined) this.#keys.set(found, key);
     }
     this.#sources.set(from, spread);
     return spread.isSharded ? [from] : [];
@@ -240,12 +251,12 @@ class Block {
       return spread;
     }
     if (table === undefined) return this.#needWhole(from);
+    const placeOf = (name: string): Place =>
+      table.formulas?.get(name) ?? table.columns.findIndex((each) => folded(each.name) === name);
     return {
       isSharded: table.isSharded,
-      keys: table.columns.map(({ name }) => (folded(name) === table.key?.column ? table.key : undefined)),
-      together: table.together && [
-        table.together.map((name) => table.columns.findIndex((each) => folded(each.name) === name)),
-      ],
+      keys: table.key ? [[placeOf(table.key.column), table.key]] : [],
+      together: table.together && [table.together.map(placeOf)],
     };
   }
 
@@ -286,7 +297,11 @@ class Block {
     need(this.#areOneTeam([...left, ...right]), apart);
     const getsNulls = ({ source }: Column): boolean =>
       (keepsLeft && right.includes(source?.from as From)) || (keepsRight && left.includes(source?.from as From));
-    for (const [each, key] of this.#keys) if (getsNulls(each)) this.#keys.set(each, { ...key, hasNulls: true });
+    for (const [each, key] of this.#keys) {
+      // A formula such as coalesce(x, 0) has a value for those nulls, on any shard.
+      if (getsNulls(each) && each.formula) this.#keys.delete(each);
+      else if (getsNulls(each)) this.#keys.set(each, { ...key, hasNulls: true });
+    }
     this.#together = this.#together.filter((list) => !list.some(getsNulls));
     return [...left, ...right];
   }
@@ -334,7 +349,10 @@ class Block {
     const elsewhere = 'a subquery needs the rows of other shards';
     need(isSharded && this.#knowledge.joins, elsewhere);
     if (inner.isAnchored) return;
-    const [sought, among] = [node.child ? this.keyOf(node.child) : undefined, inner.keys[0]];
+    const [sought, among] = [
+      node.child ? this.keyOf(node.child) : undefined,
+      inner.keys.find(([place]) => place === 0)?.[1],
+    ];
     need(
       node.subquery_type === 'ANY' &&
         node.comparison_type === 'COMPARE_EQUAL' &&
@@ -346,11 +364,17 @@ class Block {
   }
 }
 
+/** Where the results of a query have a key: as columns, or in the columns of its formula. */
+function placesOf(key: Column, results: readonly (Column | undefined)[]): Place[] {
+  const formula = key.formula && renumbered(key.formula, (node) => results.indexOf(key.source?.columns[indexOf(node)]));
+  return [...[...results.keys()].filter((at) => results[at] === key), ...(formula ? [formula] : [])];
+}
+
 export const equated = ({ type, left, right }: Expression, scope: Scope): (Column | undefined)[] =>
-  type === 'COMPARE_EQUAL' && left && right ? [resolve(scope, left), resolve(scope, right)] : [];
+  type === 'COMPARE_EQUAL' && left && right ? [resolveKey(scope, left), resolveKey(scope, right)] : [];
 
 /** Of `x = a` or `x IN (a, b)`: x, and then its options. */
-export function optionsOf({ type, left, right, children = [] }: Expression): readonly Expression[] {
+function optionsOf({ type, left, right, children = [] }: Expression): readonly Expression[] {
   if (type === 'COMPARE_EQUAL' && left && right) return isColumn(left) ? [left, right] : [right, left];
   return type === 'COMPARE_IN' ? children : [];
 }

@@ -1,7 +1,8 @@
 // `Tables`, the interface through which a shard describes and reads its tables, whether they are in a database or in
 // files.
 import type { Session } from './engine.ts';
-import type { Delegation, Read, TableFacts } from './messages.ts';
+import type { Read, TableFacts } from './messages.ts';
+import type { Work } from './terms.ts';
 import { folded, quoted } from './tree.ts';
 
 /** A shard's description of a table. `sample`: some distinct values of the shard column, as texts. */
@@ -23,7 +24,9 @@ export interface Tables {
     share: readonly [index: number, count: number],
   ): Promise<string | undefined>;
   /** Lets the database do its part, and returns a query for the result. @throws Declined */
-  delegate?(read: Read, delegation: Delegation): Promise<string>;
+  delegate?(work: Work): Promise<string>;
+  /** Why `provide` has left filters to DuckDB since the last call. */
+  takeReasons?(): string[];
 }
 
 /** Describes a table that DuckDB itself can read. The sample has the `max` lowest values in a hundred times as many rows. */

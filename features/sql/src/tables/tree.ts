@@ -30,6 +30,8 @@ export interface Expression extends Node {
   readonly upper?: Expression;
   readonly child?: Expression | null;
   readonly children?: readonly Expression[];
+  readonly case_checks?: readonly { readonly when_expr: Expression; readonly then_expr: Expression }[];
+  readonly else_expr?: Expression;
   readonly type_expr?: { readonly type_name: string; readonly children?: readonly unknown[] };
   readonly subquery?: { readonly node: Query };
   readonly subquery_type?: string;
@@ -133,6 +135,13 @@ export function withParts<Tree extends object>(node: Tree, change: (part: unknow
   return Object.fromEntries(Object.entries(node).map(([key, part]) => [key, change(part, key)])) as Tree;
 }
 
+export const argumentsOf = (call: Expression): Expression[] =>
+  (call.arguments ?? []).map(({ expression }) => expression);
+
+/** The expressions of which this one is made, without their own parts. */
+export const operandsOf = (node: Expression): Expression[] =>
+  nodesIn(Object.values(node), (part) => part.class === undefined).filter((part) => part.class !== undefined);
+
 export function conjunctsOf(condition: Expression | null): readonly Expression[] {
   if (condition === null) return [];
   return condition.type === 'CONJUNCTION_AND' ? (condition.children ?? []).flatMap(conjunctsOf) : [condition];
@@ -158,6 +167,8 @@ export function table(name: string, alias = ''): From {
   const unqualified = { schema_name: '', catalog_name: '', qualified_name: { path: [name] } };
   return { type: 'BASE_TABLE', alias, table_name: name, ...unqualified };
 }
+
+export const subquery = (node: Query): From => ({ type: 'SUBQUERY', subquery: { node } });
 
 export const select = (list: readonly Expression[], from: From, where: Expression | null = null): Select => ({
   type: 'SELECT_NODE',
