@@ -48,7 +48,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   distance  a stream and calls over links of 0, 20 and 80 ms, beside plain TCP; needs root
   batch     cells beside values that go through the coordinator or BullMQ; calls to the catalog, and claims among 1,000,000 rows
   queue     background jobs beside BullMQ and Graphile Worker; a million that wait
-  queries   a map of 200,000 items beside p-map, ten million groups beside a Map, TPC-H beside one DuckDB
+  queries   a map of 200,000 items beside p-map, ten million groups beside a Map, statements beside one DuckDB and pg
   guides    the calls that the guides show: one at a time, many at once and with a large value, beside pg, DBOS, BullMQ and others
   store     each connector beside the bare client of what it stands on, the object server beside ioredis; references
 

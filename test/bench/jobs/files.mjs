@@ -1,4 +1,4 @@
 // @ts-check
 import { declareTables } from 'muster/sql';
 
-export const tables = declareTables({ files: { sales: 'sales/*.parquet' } });
+export const tables = declareTables({ files: { sales: 'sales' } });
