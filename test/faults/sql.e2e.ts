@@ -14,6 +14,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { lacksSqlite } from '../harness/sqlite.ts';
+import { until } from '../harness/wait.ts';
 
 type Row = Record<string, unknown>;
 type Field = { field: string; direction?: 'asc' | 'desc'; nulls?: 'first' | 'last'; compare?: 'number' };
@@ -244,6 +245,26 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
             await Promise.all(others.map((other) => other.end()));
           }
         }, 120_000);
+
+      if (kind === 'postgres')
+        it('bind any text and bytes, also in arrays', async () => {
+          const values = [['a"b\\', 'NULL', null, 'é,{}'], [Buffer.of(0, 92)], Buffer.of(0, 255), 'é', null];
+          const text = 'SELECT to_json(?::text[]) AS a, (?::bytea[])[1] AS b, ?::bytea AS c, ?::text AS d, ?::int AS e';
+          const [row] = await cluster.scatter('plain', { text, values }, { over: ['whole'] }).toArray();
+          const found = { a: JSON.stringify(values[0]), b: Buffer.of(0, 92), c: values[2], d: 'é', e: null };
+          expect(row).toEqual(found);
+        });
+
+      if (kind === 'postgres')
+        it('leave no lock, setting or transaction, also in a burst in which some fail', async () => {
+          const leaving = (at: number): string =>
+            `SELECT current_setting('work_mem') AS before, set_config('work_mem', '77kB', false), pg_advisory_lock(${at}), 1 / ${at % 5} AS n`;
+          const outcomes = await Promise.allSettled(Array.from({ length: 40 }, (_, at) => plain(leaving(at))));
+          for (const [at, outcome] of outcomes.entries())
+            expect(outcome).toMatchObject(at % 5 ? { value: [{ before: '4MB' }] } : { status: 'rejected' });
+          const left = `SELECT pid FROM pg_locks WHERE locktype = 'advisory' UNION ALL SELECT pid FROM pg_stat_activity WHERE state ^@ 'idle in'`;
+          await until('all transactions have ended', async () => (await sql(server as TestServer, left)).length === 0);
+        });
 
       if (kind === 'postgres')
         it('keep their connections', async () => {

@@ -73,25 +73,18 @@ export class Connections {
     let interrupts: NodeJS.Timeout | undefined;
     const forget = whenAborted(signal, () => (interrupts = setInterval(() => connection.interrupt?.(), 50)));
     let isCommitted = false;
-    const end = async (): Promise<void> => {
-      try {
-        if (!isCommitted && connection.isUsable()) await connection.end('ROLLBACK');
-      } catch {
-        // Closing rolls back too, and the job's own error says more.
-        connection.close();
-        return;
-      } finally {
-        this.#count(key, -1);
-      }
-      if (connection.isUsable()) scope.runInAsyncScope(() => this.#keep(key, connection));
-      else connection.close();
-    };
     const release = async (): Promise<void> => {
       forget();
+      this.#count(key, -1);
       clearInterval(interrupts);
-      // A server ends a reader's transaction also if this process ends first, so the job's reply need not wait for that.
-      if (access === 'read' && driver.dialect === 'postgres') void scope.runInAsyncScope(end);
-      else await end();
+      try {
+        // The answer may come when the job has ended.
+        if (!isCommitted && connection.isUsable()) await scope.runInAsyncScope(() => connection.end('ROLLBACK'));
+        if (connection.isUsable()) return scope.runInAsyncScope(() => this.#keep(key, connection));
+      } catch {
+        // Closing rolls back too, and the job's own error says more.
+      }
+      connection.close();
     };
     const commit = async (): Promise<void> => {
       signal.throwIfAborted();

@@ -3,7 +3,8 @@ import { importPeer } from '@muster/backends';
 import type { Client, Connection as Wire, FieldDef } from 'pg';
 import { checkNames, isoTime } from './columns.ts';
 import type { Access, Column, Connection, Row } from './driver.ts';
-import { type Parameter, Pipeline, type Result } from './postgres-pipeline.ts';
+import { messagesOf, type Parameter } from './postgres-messages.ts';
+import { Pipeline, type Result } from './postgres-pipeline.ts';
 import { jsonOf, numbered, sql, type Sql, subquery } from './statement.ts';
 
 type Reader = readonly [kind: Column['kind'], read: (text: string) => unknown, form?: string];
@@ -41,15 +42,17 @@ export const watchClient = 'client_connection_check_interval=250';
 /** They last for one transaction, so that they also hold behind a pooler. */
 const settings = [watchClient, 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex'];
 
-/**
- * As DISCARD ALL, which cannot share a message with the end of a transaction. Behind a pooler, only that message reaches the same session.
- * A reader is always rolled back, which undoes the rest.
- */
-const resets: Readonly<Record<Access, string>> = {
-  read: 'DEALLOCATE ALL; SELECT pg_advisory_unlock_all()',
-  write:
-    'RESET ALL; RESET SESSION AUTHORIZATION; RESET ROLE; CLOSE ALL; DEALLOCATE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()',
-};
+/** As DISCARD ALL, which cannot share a message with the end of a transaction. Behind a pooler, only that message reaches the same session. */
+const reset =
+  'RESET ALL; RESET SESSION AUTHORIZATION; RESET ROLE; CLOSE ALL; DEALLOCATE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()';
+
+/** A reader's rollback undoes all that `reset` would, except for these. */
+const resetReader = ['SELECT pg_advisory_unlock_all()', 'DEALLOCATE ALL'].map((text) => messagesOf(text));
+const rollBack = messagesOf('ROLLBACK');
+
+const firstCount = 32;
+const fetchFirst = messagesOf(`FETCH ${firstCount} FROM muster`);
+const closeCursor = messagesOf('CLOSE muster');
 
 export async function connect(url: URL, access: Access, timeZone = 'server'): Promise<Connection> {
   const { default: pg } = await importPeer('postgres adapter', 'pg', () => import('pg'));
@@ -69,16 +72,24 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
     access === 'read' ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : 'BEGIN',
     ...[...settings, ...zone].map((setting) => `SET LOCAL ${setting}`),
   ];
+  const beginReading = beginning.map((text) => messagesOf(text));
+  /** After an error, the server takes nothing but the end of the transaction. */
+  let hasFailed = false;
+  const fail = (error: unknown): never => {
+    hasFailed = true;
+    throw error;
+  };
   const prepare = async (statement: Sql): Promise<[text: string, values: Parameter[]]> => {
     const text = numbered(statement);
     // As JSON, an empty array of PostgreSQL would be an empty object.
-    const types = statement.values.some(Array.isArray) ? await parameterTypesOf(client, text) : [];
+    const types = statement.values.some(Array.isArray) ? await parameterTypesOf(client, text).catch(fail) : [];
     const values = statement.values.map((value, at) =>
       Array.isArray(value) && jsonTypes.has(types[at]) ? jsonOf(value) : parameterOf(value),
     );
     return [text, values];
   };
-  const send = async (statement: Sql): Promise<Result> => pipeline.send(...(await prepare(statement)));
+  const send = async (statement: Sql): Promise<Result> =>
+    pipeline.send(messagesOf(...(await prepare(statement)))).catch(fail);
   // While a statement runs, `end` destroys the socket.
   const close = (): void => {
     if (isOpen) client.end().catch(() => undefined);
@@ -89,12 +100,20 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
     interrupt: close,
     isUsable: () => isOpen,
     async begin() {
+      hasFailed = false;
       if (access === 'write') await client.query(beginning.join('; '));
-      else for (const text of beginning) pipeline.defer(text);
+      else for (const messages of beginReading) pipeline.defer(messages);
     },
-    end(how) {
-      const hasBegun = !pipeline.clear().includes(beginning[0] as string);
-      return hasBegun ? client.query(`${how}; ${resets[access]}`) : Promise.resolve();
+    async end(how) {
+      const hasBegun = pipeline.clear()[0] !== beginReading[0];
+      if (!hasBegun) return;
+      if (access === 'write' || hasFailed) {
+        await client.query(`${how}; ${reset}`);
+        return;
+      }
+      // A reader's reply need not wait for this. It travels with the first query of a job that waits for the connection.
+      for (const messages of resetReader) pipeline.defer(messages);
+      pipeline.send(rollBack).catch(close);
     },
     async describe(query) {
       const { fields } = await send(sql`SELECT * FROM ${subquery(query)} LIMIT 0`);
@@ -118,9 +137,10 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
       return { changes, rows: results.flatMap(rowsOf) };
     },
     async *read(query) {
-      pipeline.defer(...(await prepare(sql`DECLARE muster NO SCROLL CURSOR FOR ${query}`)));
-      for (let count = 32; ;) {
-        const result = await pipeline.send(`FETCH ${count} FROM muster`);
+      pipeline.defer(messagesOf(...(await prepare(sql`DECLARE muster NO SCROLL CURSOR FOR ${query}`))));
+      for (let count = firstCount; ;) {
+        const fetch = count === firstCount ? fetchFirst : messagesOf(`FETCH ${count} FROM muster`);
+        const result = await pipeline.send(fetch).catch(fail);
         yield rowsOf(result);
         if (result.rows.length < count) break;
         // Batches grow to about 256 KB.
@@ -128,7 +148,7 @@ export async function connect(url: URL, access: Access, timeZone = 'server'): Pr
         for (const texts of result.rows) for (const text of texts) size += 8 + (text?.length ?? 0);
         count = Math.ceil(count * Math.min(4, 2 ** 18 / size));
       }
-      pipeline.defer('CLOSE muster');
+      pipeline.defer(closeCursor);
     },
   };
 }

@@ -1,7 +1,6 @@
 // Sends several statements to PostgreSQL in one round trip. The server skips those behind one that fails.
 import type { Client, Connection as Wire, FieldDef } from 'pg';
-
-export type Parameter = string | Buffer | null;
+import { sync } from './postgres-messages.ts';
 
 /** The cells are texts, as PostgreSQL prints them. */
 export interface Result {
@@ -10,82 +9,69 @@ export interface Result {
 }
 
 interface Step {
-  readonly text: string;
-  readonly values: readonly Parameter[];
-  /** Undefined: nobody reads it. */
-  readonly result?: Result;
+  readonly messages: Buffer;
+  /** Undefined: nobody waits for it. */
+  readonly reader?: { resolve(result: Result): void; reject(error: Error): void };
 }
 
-/** Statements that are sent in the same turn of the event loop travel together, and all fail if one does. */
+/** Statements that are sent in the same tick travel together. Each is given as the result of `messagesOf`. */
 export class Pipeline {
   readonly #client: Client;
-  #steps: Step[] = [];
-  /** Settles when the server has run `#steps`. Undefined: nobody waits for them. */
-  #done: Promise<void> | undefined;
+  readonly #deferred: Step[] = [];
+  readonly #due: Step[] = [];
 
   constructor(client: Client) {
     this.#client = client;
   }
 
-  /** Lets a statement travel with the next one that is sent. */
-  defer(text: string, values: readonly Parameter[] = []): void {
-    this.#steps.push({ text, values });
+  /** Lets a statement travel with the next one that is sent, which fails if this one does. */
+  defer(messages: Buffer): void {
+    this.#deferred.push({ messages });
   }
 
-  /** Forgets the deferred statements, and returns their texts. */
-  clear(): string[] {
-    return this.#steps.splice(0).map(({ text }) => text);
+  /** Forgets the deferred statements, and returns them. */
+  clear(): Buffer[] {
+    return this.#deferred.splice(0).map(({ messages }) => messages);
   }
 
-  async send(text: string, values: readonly Parameter[] = []): Promise<Result> {
-    const result = { fields: [], rows: [] };
-    this.#steps.push({ text, values, result });
-    this.#done ??= new Promise((resolve, reject) =>
-      process.nextTick(() => {
-        this.#done = undefined;
-        this.#client.query(new RoundTrip(this.#steps.splice(0), (error) => (error ? reject(error) : resolve())));
-      }),
-    );
-    await this.#done;
-    return result;
+  send(messages: Buffer): Promise<Result> {
+    if (this.#due.length === 0) process.nextTick(() => this.#client.query(new RoundTrip(this.#due.splice(0))));
+    return new Promise((resolve, reject) => {
+      this.#due.push(...this.#deferred.splice(0), { messages, reader: { resolve, reject } });
+    });
   }
 }
 
 /** `pg` takes such an object in place of a query, as it does for its cursors, and calls these methods. */
 class RoundTrip {
-  /** `pg` wraps it if the URL has a `query_timeout`. */
-  callback: (error?: Error) => void;
-  readonly #steps: readonly Step[];
-  #at = 0;
+  /** Those that have not completed. */
+  readonly #steps: Step[];
+  #result: Result = { fields: [], rows: [] };
 
-  constructor(steps: readonly Step[], callback: (error?: Error) => void) {
+  constructor(steps: Step[]) {
     this.#steps = steps;
-    this.callback = callback;
   }
 
-  submit(wire: Wire): void {
-    wire.stream.cork();
-    for (const { text, values, result } of this.#steps) {
-      wire.parse({ name: '', text, types: [] }, true);
-      wire.bind({ values: values as Parameter[] }, true);
-      if (result) wire.describe({ type: 'P' }, true);
-      wire.execute({}, true);
-    }
-    wire.sync();
-    wire.stream.uncork();
+  /** `pg` wraps it if the URL has a `query_timeout`. */
+  callback = (error?: Error): void => {
+    for (const { reader } of this.#steps.splice(0)) reader?.reject(error as Error);
+  };
+
+  submit({ stream }: Wire): void {
+    stream.write(Buffer.concat([...this.#steps.map(({ messages }) => messages), sync]));
   }
 
   handleRowDescription({ fields }: Pick<Result, 'fields'>): void {
-    const result = this.#steps[this.#at]?.result;
-    if (result) result.fields = fields;
+    this.#result.fields = fields;
   }
 
   handleDataRow({ fields }: { fields: (string | null)[] }): void {
-    this.#steps[this.#at]?.result?.rows.push(fields);
+    this.#result.rows.push(fields);
   }
 
   handleCommandComplete(): void {
-    this.#at += 1;
+    this.#steps.shift()?.reader?.resolve(this.#result);
+    this.#result = { fields: [], rows: [] };
   }
 
   handleError(error: Error): void {
