@@ -135,7 +135,7 @@ describe.skipIf(lacksBrowser)('The dashboard of a Cluster.start service', { time
     // A frozen service closes no connection.
     child.signal('SIGSTOP');
     await page.getByText(/Cut off from the server since .*\d/).waitFor();
-    expect(await page.getByText('The node is healthy').count()).toBe(0);
+    expect(await page.getByText('healthy').count()).toBe(0);
     child.signal('SIGKILL');
     await outside.getByText('Out of date').waitFor();
     await startOperated(project, '');

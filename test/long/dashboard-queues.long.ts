@@ -55,14 +55,13 @@ it.skipIf(lacksBrowser)(
     const timed = async (what: string, step: () => Promise<unknown>, text: string): Promise<void> => {
       const begun = performance.now();
       await step();
-      await page.waitForFunction(`document.body.textContent.includes(${JSON.stringify(text)})`, undefined, {
-        timeout: 120_000,
-      });
+      const shows = `document.body.textContent.includes(${JSON.stringify(text)})`;
+      await until(`the page shows ${text}`, () => page.evaluate<boolean>(shows), 120_000);
       times.push(`${what}: ${Math.round(performance.now() - begun)} ms`);
     };
     for (const [where, base] of Object.entries({ 'through a node': outside, 'in the service': url })) {
       await page.goto(base);
-      await page.getByText('healthy').waitFor();
+      await page.getByText('The node is healthy').waitFor();
       for (const [view, text] of Object.entries(lists))
         await timed(`${where}, ${view}`, () => page.goto(`${base}#/${view}`), text);
     }

@@ -1,12 +1,11 @@
 // Shows all nodes on the overview, with their health and load: as cards, or in large clusters as squares grouped by a
 // label.
 
-import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { NodeSample } from '../../src/wire/events.ts';
 import { bytes, count, many } from '../format.ts';
-import { linkTo } from '../state/place.ts';
-import { look } from '../state/server.ts';
+import { filter, linkTo, setFilters } from '../state/place.ts';
+import { cutOffAt, look } from '../state/server.ts';
 import { Sign } from './level.tsx';
 
 /** More nodes than this are squares, without words. */
@@ -15,11 +14,10 @@ const maxCards = 24;
 /** All nodes, in groups of a label if they have one. */
 export function NodeMap(): JSX.Element | null {
   const nodes = look.value?.nodes ?? [];
-  const label = useSignal<string | undefined>(undefined);
   if (nodes.length === 0) return null;
   const labels = [...new Set(nodes.flatMap((node) => Object.keys(node.labels)))].sort();
   const isSmall = nodes.length > maxCards;
-  const chosen = isSmall ? (label.value ?? (labels.includes('zone') ? 'zone' : labels[0]) ?? '') : '';
+  const chosen = isSmall ? filter('group') || ((labels.includes('zone') ? 'zone' : labels[0]) ?? '') : '';
   const groups = new Map<string, NodeSample[]>();
   for (const node of nodes) {
     const value = node.labels[chosen] ?? '';
@@ -38,7 +36,7 @@ export function NodeMap(): JSX.Element | null {
           <div class="tools">
             <label>
               Group by{' '}
-              <select value={chosen} onChange={(event) => (label.value = event.currentTarget.value)}>
+              <select value={chosen} onChange={(event) => setFilters({ group: event.currentTarget.value })}>
                 {labels.map((name) => (
                   <option key={name}>{name}</option>
                 ))}
@@ -104,7 +102,7 @@ function Card(node: NodeSample): JSX.Element {
     <a class={`node card ${level} ${state}`} href={linkTo('node', id)}>
       <strong>
         <Sign level={level} size={15} /> {id}
-        <span class="away">{states[state]}</span>
+        <span class="away">{cutOffAt.value === undefined ? states[state] : 'not known'}</span>
         <small>{Object.values(labels).slice(0, 2).join(', ')}</small>
       </strong>
       {trouble !== undefined ? (

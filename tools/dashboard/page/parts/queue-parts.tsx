@@ -44,7 +44,7 @@ export function JobTable({ queue, jobs, title = 'Job' }: JobTableProps): JSX.Ele
       cell: ({ error }) => error && <span class="bad clamp">{error}</span>,
     },
     { name: 'Ended or due', isNumber: true, isExtra: true, cell: ({ endedAt, runAt }) => moment(endedAt ?? runAt) },
-    { name: 'ID', isExtra: true, cell: ({ id }) => <code class="clamp">{id}</code> },
+    { name: 'ID', cell: ({ id }) => <code class="clamp">{id}</code> },
     { name: 'Actions', cell: (job) => <JobActions queue={queue} job={job} /> },
   ];
   return <Table rows={jobs} keyOf={({ id }) => id} columns={columns.filter((column) => column !== false)} />;

@@ -1,16 +1,19 @@
 // The legend of the task stream, which also filters by job, and a summary of the stream for screen readers.
 
-import type { ReadonlySignal, Signal } from '@preact/signals';
-import { computed, signal } from '@preact/signals';
+import type { ReadonlySignal } from '@preact/signals';
+import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import { barKind } from '../../src/wire/events.ts';
 import { palette } from '../canvas/colours.ts';
 import { capacity } from '../canvas/task-bars.ts';
 import { many } from '../format.ts';
+import { filter } from '../state/place.ts';
 import { newestBar, serverNow, tasks } from '../state/server.ts';
 
 /** The time that the stream shows, in ms. */
-export const span: Signal<number> = signal(60_000);
+export const span: ReadonlySignal<number> = computed(
+  () => [15_000, 300_000].find((ms) => String(ms) === filter('span')) ?? 60_000,
+);
 
 /** Jobs in the picture, those with the most time first. */
 const shares = computed(() => {

@@ -1,6 +1,6 @@
 // The task stream: a live timeline of jobs on a canvas, with its controls for nodes, time span and pause.
 
-import { signal, useSignal } from '@preact/signals';
+import { computed, signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type { NodeSample } from '../../src/wire/events.ts';
@@ -10,7 +10,8 @@ import { drawTasks } from '../canvas/draw-tasks.ts';
 import { barAt, neighbour, steps } from '../canvas/find-bar.ts';
 import type { Layout } from '../canvas/layout.ts';
 import { layoutOf, minRowHeight } from '../canvas/layout.ts';
-import { look, serverNow, tasks } from '../state/server.ts';
+import { filter, setFilters } from '../state/place.ts';
+import { look, newestBar, serverNow, tasks } from '../state/server.ts';
 import type { ChosenBar } from './bar-details.tsx';
 import { Details, Tip } from './bar-details.tsx';
 import { BarTable } from './bar-table.tsx';
@@ -18,7 +19,12 @@ import { InGrafana } from './in-grafana.tsx';
 import { span, summary, TaskLegend } from './task-legend.tsx';
 
 /** A label of nodes with its value, as `zone=a`, or the name of a node. Empty: all nodes. */
-const chosenNodes = signal('');
+const chosenNodes = computed(() => filter('nodes'));
+/** The number of the only job that is shown. The address has its name, since numbers differ between servers. */
+const job = computed(() => {
+  void newestBar.value;
+  return [...tasks.jobs].find(([, name]) => name === filter('job'))?.[0];
+});
 /** There are too many executors for a row each. */
 const areShares = signal(false);
 const isCalm = matchMedia('(prefers-reduced-motion: reduce)');
@@ -33,7 +39,6 @@ export function TaskStream({ height }: { readonly height: 'compact' | 'full' }):
   const layout = useRef<Layout | undefined>(undefined);
   /** The right edge while the picture stands still. */
   const paused = useSignal<number | undefined>(undefined);
-  const job = useSignal<number | undefined>(undefined);
   const chosen = useSignal<ChosenBar | undefined>(undefined);
   const pointed = useSignal<{ readonly place: number; readonly x: number; readonly y: number } | undefined>(undefined);
   const isTable = useSignal(false);
@@ -90,7 +95,7 @@ export function TaskStream({ height }: { readonly height: 'compact' | 'full' }):
           <NodeChoice />
           <label>
             <span class="away">Time</span>
-            <select value={span.value} onChange={(event) => (span.value = Number(event.currentTarget.value))}>
+            <select value={span.value} onChange={(event) => setFilters({ span: event.currentTarget.value })}>
               <option value={15_000}>15 s</option>
               <option value={60_000}>1 min</option>
               <option value={300_000}>5 min</option>
@@ -137,7 +142,10 @@ export function TaskStream({ height }: { readonly height: 'compact' | 'full' }):
         </div>
       )}
       {chosen.value !== undefined && <Details key={chosen.value.id} {...chosen.value} />}
-      <TaskLegend chosen={job.value} choose={(index) => (job.value = job.value === index ? undefined : index)} />
+      <TaskLegend
+        chosen={job.value}
+        choose={(index) => setFilters({ job: job.value === index ? '' : (tasks.jobs.get(index) ?? '') })}
+      />
     </section>
   );
 }
@@ -164,7 +172,7 @@ function NodeChoice(): JSX.Element | null {
   return (
     <label>
       <span class="away">Nodes</span>
-      <select value={chosenNodes.value} onChange={(event) => (chosenNodes.value = event.currentTarget.value)}>
+      <select value={chosenNodes.value} onChange={(event) => setFilters({ nodes: event.currentTarget.value })}>
         <option value="">all nodes</option>
         {[...labels].sort().map((label) => (
           <option key={label}>{label}</option>
