@@ -17,7 +17,7 @@ const batchSize = 250;
 /** Returns how many jobs it has changed. */
 export async function changeJobs(queue: Queue, change: JobChange, selection: JobSelection): Promise<number> {
   // Oldest first, so that retried jobs keep their order.
-  const jobs = (await selected(queue, selection)).reverse();
+  const jobs = (await selected(queue, selection)).toReversed();
   let count = 0;
   for (let at = 0; at < jobs.length; at += batchSize)
     count += await changeBatch(queue, change, jobs.slice(at, at + batchSize), selection.state);

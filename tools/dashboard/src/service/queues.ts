@@ -56,7 +56,8 @@ export class QueueHistory {
       names.slice(0, maxQueues).map(async (name) => {
         try {
           const overview = await this.#overview({ queue: name }, nodes);
-          const { stats, jobs, scheduled = stats.schedules.length } = overview as Required<QueueOverview>;
+          const { stats, jobs } = overview as Required<QueueOverview>;
+          const scheduled = overview.scheduled ?? stats.schedules.length;
           return { ...stats, name, scheduled, failures: jobs, history: this.#remember(name, stats, now()) };
         } catch (error) {
           missing.push({ node: name, why: format((error as Error).message) });
