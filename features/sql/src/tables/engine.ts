@@ -80,16 +80,24 @@ export class Engine {
   /** An abort of `signal` interrupts what runs in the session. */
   async connect(signal?: AbortSignal): Promise<Session & Disposable> {
     const handle = await this.#instance.connect();
-    // An interrupt between two statements may be forgotten.
-    let interrupts: NodeJS.Timeout | undefined;
-    const forget = signal && whenAborted(signal, () => (interrupts = setInterval(() => handle.interrupt(), 20)));
+    const forget = signal && interruptOn(signal, handle);
     const close = (): void => {
       forget?.();
-      clearInterval(interrupts);
       handle.closeSync();
     };
     return Object.assign(new Session(this.api, handle), { [Symbol.dispose]: close });
   }
+}
+
+/** Lets an abort interrupt what runs on a connection, until the returned function is called. */
+export function interruptOn(signal: AbortSignal, handle: Api.DuckDBConnection): () => void {
+  // An interrupt between two statements may be forgotten.
+  let interrupts: NodeJS.Timeout | undefined;
+  const forget = whenAborted(signal, () => (interrupts = setInterval(() => handle.interrupt(), 20)));
+  return () => {
+    forget();
+    clearInterval(interrupts);
+  };
 }
 
 /** A connection to any DuckDB. */

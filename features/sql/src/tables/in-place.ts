@@ -115,7 +115,10 @@ async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefine
     report(replicas.length);
     return yield* replies;
   }
-  const result = await session.stream(statement);
+  // A plan over other files could outlast their contents.
+  const isRepeatable = !context.parsed.tables.some((table) => context.declaration.files.has(table));
+  using prepared = isRepeatable ? await sandbox.statements.take(statement, ctx.signal) : undefined;
+  const result = await (prepared?.stream() ?? session.stream(statement));
   report(replicas.length);
   // DuckDB opens each file by its name when it gets there. To sort or group, it has read them all before the first row.
   const { tree } = context.parsed;
@@ -138,6 +141,7 @@ async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefine
       checkAt = began + 10 * (performance.now() - began);
       yield* held.splice(0);
     }
+    prepared?.keep();
   } catch (error) {
     throw hasChanged() ? new Stale() : error;
   }

@@ -4,6 +4,7 @@ import { existsSync, statSync } from 'node:fs';
 import type { JobContext } from '@muster/worker/jobs';
 import { Engine, type Session, type Settings, warmMs } from './engine.ts';
 import { escaped } from './file-options.ts';
+import { KeptStatements } from './kept-statements.ts';
 import { literal, quoted } from './tree.ts';
 
 interface Needs {
@@ -19,6 +20,7 @@ export function versionOf(path: string): string {
 
 export class SandboxedDuckDb {
   readonly engine: Engine;
+  readonly statements: KeptStatements;
   readonly #signature: string;
   readonly #paths: ReadonlySet<string>;
   /** The source of each view and each attached database. */
@@ -29,6 +31,7 @@ export class SandboxedDuckDb {
 
   private constructor(engine: Engine, signature: string, paths: readonly string[]) {
     this.engine = engine;
+    this.statements = new KeptStatements(engine);
     this.#signature = signature;
     this.#paths = new Set(paths);
   }
@@ -73,6 +76,7 @@ export class SandboxedDuckDb {
   async #make(session: Session, key: string, statement: string): Promise<void> {
     if (this.#made.get(key) === statement) return;
     this.#made.delete(key);
+    this.statements.trim(0);
     await session.run(statement);
     this.#made.set(key, statement);
   }
@@ -80,6 +84,7 @@ export class SandboxedDuckDb {
   #close(): void {
     this.#isClosed = true;
     clearTimeout(this.#expiry);
+    this.statements.close();
     this.engine.close();
   }
 }
