@@ -32,7 +32,7 @@ define({ timestamp: 1114 }, 'plain', isoTime, 'timestamp');
 define({ timestamptz: 1184 }, 'plain', isoTime, 'timestamptz');
 
 /** Lower type ids belong to built-in types, none of which is an enum. */
-const firstOwnType = 16_384;
+export const firstOwnType = 16_384;
 
 const readerOf = ({ dataTypeID }: FieldDef): Reader => readers.get(dataTypeID) ?? ['opaque', String];
 

@@ -11,10 +11,15 @@ import { maxDigits, needsPlaces, type Places, wideDecimal } from './decimal-plac
 import type { Dialect, ForeignColumn } from './foreign-tables.ts';
 import { languageOf } from './language-order.ts';
 import { postgresTerms, sqliteTerms, sqliteTime } from './term-lists.ts';
+import { keptColumns, keptSample } from './postgres-facts.ts';
 import { literal } from './tree.ts';
 
-export const sqliteDialect: Dialect = { columnsOf: sqliteColumns, terms: sqliteTerms };
-export const postgresDialect: Dialect = { columnsOf: postgresColumns, terms: postgresTerms };
+export const sqliteDialect: Dialect = { columnsOf: sqliteColumns, sampleOf: sqliteSample, terms: sqliteTerms };
+export const postgresDialect: Dialect = {
+  columnsOf: (connection, table) => keptColumns(connection, table, () => postgresColumns(connection, table)),
+  sampleOf: keptSample,
+  terms: postgresTerms,
+};
 
 /** Equal texts are equal in every collation. The database may find more of them, which DuckDB drops. */
 const equalTexts: NonNullable<ForeignColumn['near']> = (name, operator, texts) =>
@@ -109,6 +114,11 @@ async function sqliteColumns(connection: Connection, table: string): Promise<For
     });
   }
   return columns;
+}
+
+async function sqliteSample(connection: Connection, _table: string, query: Sql): Promise<string[]> {
+  const { rows } = await connection.run(query);
+  return [...new Set(rows.flatMap(({ cell }) => (cell === null ? [] : String(cell as string))))];
 }
 
 /** SQLite stores a decimal as a float, whatever its scale. Sums of floats are off in their last digits. */

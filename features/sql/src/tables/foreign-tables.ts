@@ -6,6 +6,7 @@ import type { Connection } from '../driver.ts';
 import { identifier, sql, type Sql } from '../statement.ts';
 import { placesIn } from './decimal-places.ts';
 import { need } from './declined.ts';
+import { converterOf } from './direct-values.ts';
 import type { Session } from './engine.ts';
 import type { Read, Restriction, Typed } from './messages.ts';
 import { projection } from './schema.ts';
@@ -13,7 +14,18 @@ import { gathered } from './splits.ts';
 import type { Found, Tables } from './storage.ts';
 import type { TermList } from './term-lists.ts';
 import { allOf, anyOf, TermPrinter } from './term-printer.ts';
-import { digitsOf, isTime, type Item, kindOf, type Order, type Term, type Work } from './terms.ts';
+import {
+  digitsOf,
+  isTime,
+  type Item,
+  kindOf,
+  type Lookup,
+  maxLookupBytes,
+  maxLookupRows,
+  type Order,
+  type Term,
+  type Work,
+} from './terms.ts';
 import { folded, quoted } from './tree.ts';
 
 /** A column of a copy. */
@@ -46,6 +58,8 @@ export interface ForeignColumn extends Typed, Omit<Cell, 'selected'> {
 export interface Dialect {
   /** Returns no column if there is no such table. */
   columnsOf(connection: Connection, table: string): Promise<ForeignColumn[]>;
+  /** The distinct texts in the column `cell` of a query over the table. */
+  sampleOf(connection: Connection, table: string, query: Sql): Promise<readonly string[]>;
   readonly terms: TermList;
 }
 
@@ -78,15 +92,9 @@ export class ForeignTables implements Tables {
     const key = all.find(({ name }) => keyName !== undefined && folded(name) === folded(keyName));
     const restrictions = all.flatMap((each) => each.restrictions.map((one) => ({ ...one, column: each.name })));
     if (key === undefined) return { columns, restrictions, hasNullKey: true };
-    const { rows } = await this.#connection.run(
-      sql`SELECT ${key.selected(identifier(key.name))} AS cell FROM ${identifier(table)} LIMIT 256`,
-    );
-    return {
-      columns,
-      restrictions,
-      hasNullKey: key.isNullable,
-      sample: [...new Set(rows.flatMap(({ cell }) => (cell === null ? [] : String(cell as string))))],
-    };
+    const cells = sql`SELECT ${key.selected(identifier(key.name))} AS cell FROM ${identifier(table)} LIMIT 256`;
+    const sample = await this.#dialect.sampleOf(this.#connection, table, cells);
+    return { columns, restrictions, hasNullKey: key.isNullable, sample };
   }
 
   #columnsFor(table: string, reads: readonly Read[]): ForeignColumn[] {
@@ -138,8 +146,6 @@ export class ForeignTables implements Tables {
       const { rows } = await this.#connection.run(sql`SELECT 1 AS found FROM ${tables} WHERE ${some} LIMIT 1`);
       need(rows.length === 0, 'some rows have values that the database may read in another way');
     }
-    const clause = (words: Sql, terms: readonly Sql[]): Sql =>
-      terms.length > 0 ? sql`${words} ${sql.join(terms)}` : sql``;
     const rest = sql`FROM ${tables} WHERE ${allOf(conditions)}
       ${clause(sql`GROUP BY`, keys)} ${clause(sql`ORDER BY`, orders)} ${first ? sql`LIMIT ${first.count}` : sql``}`;
     // The last stage then asks for the rows instead, which never overflow.
@@ -147,6 +153,39 @@ export class ForeignTables implements Tables {
       throw placesIn(error) ? error : badOptions(messageOf(error), { cause: error });
     });
     return `SELECT ${[...cells.map((cell) => `${decoded(cell)} AS ${cell.name}`), 'true'].join(', ')} FROM ${copy}`;
+  }
+
+  async lookUp({
+    from,
+    columns,
+    filters,
+    orders,
+    limit = Infinity,
+  }: Lookup): Promise<{ rows: unknown[][]; bytes: number }> {
+    const printer = new TermPrinter(this.#dialect.terms, this.#columns);
+    const conditions = filters.flatMap((filter) => [...printer.near(filter), printer.exact(filter)]);
+    const terms = orders.map((order) => orderOf(order, printer, true));
+    need(printer.unusual.length === 0 && fits(conditions), 'DuckDB must check the filters');
+    // The columns of filters come too, so that a value which does not fit is refused on either way.
+    const tested = [...printer.columns.values()];
+    const cells = [...columns.map((term) => printer.column(term)), ...tested];
+    const list = cells.map(({ column, name }, at) => sql`${column.selected(name)} AS ${sql.raw(gathered(at))}`);
+    const query = sql`SELECT ${sql.join(list)} FROM ${printer.from(from)} WHERE ${allOf(conditions)}
+      ${clause(sql`ORDER BY`, terms)} LIMIT ${Math.min(limit, maxLookupRows + 1)}`;
+    const converters = columns.map(({ type }) => converterOf(type));
+    const rows: unknown[][] = [];
+    let bytes = 0;
+    for await (const batch of this.#connection.read(query))
+      for (const row of batch) {
+        const texts = cells.map(({ column: { textOf = String } }, at) =>
+          row[gathered(at)] === null ? null : textOf(row[gathered(at)]),
+        );
+        const values = converters.map((convert, at) => (texts[at] === null ? null : convert?.(texts[at] as string)));
+        bytes += texts.reduce((sum, text) => sum + (text?.length ?? 0), 0);
+        need(!values.includes(undefined), 'only DuckDB can read a value');
+        need(rows.push(values) <= maxLookupRows && bytes <= maxLookupBytes, 'the result is too large');
+      }
+    return { rows, bytes };
   }
 
   /** Groups are made of the texts that DuckDB gets. Where it finds two of them equal, it combines their rows. */
@@ -211,6 +250,9 @@ export class ForeignTables implements Tables {
     return copy;
   }
 }
+
+const clause = (words: Sql, terms: readonly Sql[]): Sql =>
+  terms.length > 0 ? sql`${words} ${sql.join(terms)}` : sql``;
 
 const decoded = (cell: Omit<Cell, 'selected'>): string => (cell.decoded ?? String)(quoted(cell.name));
 

@@ -21,6 +21,7 @@ import type {
   Failed,
   LastRequest,
   Made,
+  Matches,
   Part,
   PartsRequest,
   Request,
@@ -35,6 +36,7 @@ import { bytesOf, fetchAll, keepsFiles } from './parts.ts';
 import { compareIds, groupsOf, nodesFor } from './placement.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { answer, describeShard } from './shard-stage.ts';
+import type { Lookup } from './terms.ts';
 
 /** The rows of one fragment. */
 export interface Gathered {
@@ -56,6 +58,9 @@ const byKeyFrom = 2 ** 17;
 /** Until when the rows of these nodes pass through the service, since their parts could not be fetched. */
 const unreachable = new Map<string, number>();
 const unreachableMs = 60_000;
+
+const knownOf = (shards: readonly Description[], isFresh: boolean): FragmentsRequest['known'] =>
+  shards.map((description) => [description.shard, digestOf(isFresh ? withoutSamples(description) : description)]);
 
 /** Sends one statement's requests to the shards, and collects their descriptions and the files of their rows. */
 export class ShardGatherer {
@@ -145,9 +150,7 @@ export class ShardGatherer {
     const ids = shards.map(({ shard }) => shard);
     const asked = ids.filter((id) => fragments.some((fragment) => fragment.shards?.includes(id) ?? true));
     const isForAll = this.#declaration.needsShards && fragments.some((fragment) => fragment.shards === undefined);
-    const known = shards.map(
-      (description) => [description.shard, digestOf(isFresh ? withoutSamples(description) : description)] as const,
-    );
+    const known = knownOf(shards, isFresh);
     const directory = mkdtempSync(join(this.#ctx.tmpDir, 'rows-'));
     const fileOf = (shard: ShardId, fragment: number): string =>
       join(directory, `${fragment}-${ids.indexOf(shard)}.parquet`);
@@ -199,6 +202,35 @@ export class ShardGatherer {
     return fragments.map((_, at) => ({ parts: partsOf(at), shards: sentOf(at) }));
   }
 
+  /** Lets one shard answer a whole statement. Without `shard`, any can. Undefined: it has declined. */
+  async lookUp(
+    tables: readonly string[],
+    shards: readonly Description[],
+    isFresh: boolean,
+    lookup: Lookup,
+    shard: ShardId | undefined,
+  ): Promise<Matches | undefined> {
+    const known = knownOf(shards, isFresh);
+    const request = {
+      stage: 'fragments',
+      tables,
+      files: [],
+      known,
+      fragments: [],
+      lookup,
+      maxBytes: this.maxBytes,
+    } as const;
+    const id = shard ?? this.#ownAmong(shards) ?? (shards[0] as Description).shard;
+    let found;
+    for await (const reply of this.#ask(request, [id])) if (reply.is === 'found') found = reply;
+    return found;
+  }
+
+  #ownAmong(shards: readonly Description[]): ShardId | undefined {
+    return this.#map.find(({ id, nodes }) => nodes.includes(this.#ctx.node) && shards.some(({ shard }) => shard === id))
+      ?.id;
+  }
+
   #byKey(receivers: number): FragmentsRequest['byKey'] {
     if (this.losses > 1) return undefined;
     const except = [...unreachable].flatMap(([node, until]) => (performance.now() < until ? node : []));
@@ -209,13 +241,11 @@ export class ShardGatherer {
    * Moves fragments that read only whole tables to a shard of this node, which needs no job. Any shard could run them.
    */
   #nearby(fragments: readonly Fragment[], shards: readonly Description[]): readonly Fragment[] {
-    const own = this.#map.find(
-      ({ id, nodes }) => nodes.includes(this.#ctx.node) && shards.some(({ shard }) => shard === id),
-    );
+    const own = this.#ownAmong(shards);
     const areWhole = fragments.every(({ reads }) =>
       reads.every(({ table }) => this.#declaration.tables.get(table) === undefined),
     );
-    return own && areWhole ? fragments.map((fragment) => ({ ...fragment, shards: [own.id] })) : fragments;
+    return own !== undefined && areWhole ? fragments.map((fragment) => ({ ...fragment, shards: [own] })) : fragments;
   }
 
   /** Brings the parts to this node, and returns the files of each fragment. */

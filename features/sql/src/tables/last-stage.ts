@@ -11,6 +11,7 @@ import { withTime } from './clock.ts';
 import { withPlaces } from './decimal-places.ts';
 import type { Declaration } from './declaration.ts';
 import { reasonOf } from './declined.ts';
+import { answerDirectly } from './direct.ts';
 import { Engine, type Session } from './engine.ts';
 import { exchange, sizesOf, type Stage, stageOf } from './exchange.ts';
 import { mayExchange } from './exchange-plan.ts';
@@ -84,6 +85,8 @@ async function* runOnShards(context: StatementContext, reason: string): AsyncGen
     }
     if (kept === undefined) descriptions.set(key, described, serialize(described).length);
     const engine = await Engine.of(ctx, { ...declaration.settings, ...described[0]?.settings }, { isSealed: true });
+    const direct = await answerDirectly({ ...context, described, isFresh: kept === undefined, engine, shards });
+    if (direct) return yield direct;
     using session = await engine.connect(ctx.signal);
     if (!isTrusted(session)) warnOfVersion(session, ctx);
     let plan: Planned | undefined;

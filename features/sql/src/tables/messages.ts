@@ -4,7 +4,7 @@
 //
 //   service ── last ──> last stage ── describe ──> shards      once, and again after `stale`
 //                                  ── fragments ─> shards
-//                                  <─ written, bytes… | stale | failed
+//                                  <─ written, bytes… | found | stale | failed
 //                                  ── parts ─────> any nodes   twice for each exchange
 //                                  <─ made… | failed
 //           <─ rows… | failed
@@ -14,7 +14,7 @@ import { ClusterError, type ErrorCode, messageOf } from '@muster/base';
 import type { FileKind, ReaderOptions } from './file-options.ts';
 import type { Batch } from './packed-columns.ts';
 import type { TableDescription } from './table-description.ts';
-import type { Term, Work } from './terms.ts';
+import type { Lookup, Term, Work } from './terms.ts';
 
 export type ShardId = number | string;
 
@@ -187,6 +187,8 @@ export interface FragmentsRequest extends Grouped {
   /** All shards, each with a digest of the description for which the statement was planned. */
   readonly known: readonly (readonly [ShardId, string])[];
   readonly fragments: readonly Fragment[];
+  /** In place of fragments. A shard that declines it answers with `written`, and so does version 0.6. */
+  readonly lookup?: Lookup;
   readonly maxBytes: number;
   /** Files of at least `from` bytes stay on their nodes, except on those that cannot be reached. `maxBytes` then replaces the other. */
   readonly byKey?: { readonly from: number; readonly except: readonly string[]; readonly maxBytes: number } | undefined;
@@ -353,6 +355,13 @@ export interface Failed {
   readonly explanation?: Explanation | undefined;
 }
 
+/** The result of a lookup, with the values that the caller gets. */
+export interface Matches {
+  readonly is: 'found';
+  readonly rows: readonly (readonly unknown[])[];
+  readonly sent: Sent;
+}
+
 /** `isLast` ends a job, and `isDone` an earlier shard of its group. A replica that takes over begins again with `written`. */
 export type ShardReply = { readonly isLast?: boolean; readonly isDone?: boolean } & (
   | { readonly is: 'description'; readonly description: Description; readonly host?: Host }
@@ -363,6 +372,7 @@ export type ShardReply = { readonly isLast?: boolean; readonly isDone?: boolean 
       readonly keys?: readonly (string | undefined)[];
     }
   | { readonly is: 'bytes'; readonly shard: ShardId; readonly fragment: number; readonly bytes: Uint8Array }
+  | Matches
   // Without `knowsLists`, a last stage of 0.6 would stop sending its lists of files.
   | { readonly is: 'stale'; readonly knowsLists: true }
   | Failed
@@ -381,6 +391,8 @@ export interface Exchanged {
 export interface Explanation {
   /** Whether one executor has read all the data and run the statement's own text, or the shards have sent rows to it. */
   readonly way: 'one executor' | 'shards';
+  /** The SQLite or PostgreSQL of one shard has answered the whole statement, and its rows have passed through no DuckDB. */
+  readonly isDirect?: boolean;
   /** Why it did not run in one executor. */
   readonly reason?: string;
   /** The queries that shards have run. The last stage reads their rows under `name`. */

@@ -23,6 +23,7 @@ import { atShard, checkHeld } from './other-shards.ts';
 import { inputName, keep, readParts } from './parts.ts';
 import { digestOf, withoutSamples } from './schema.ts';
 import { ShardData } from './shard-data.ts';
+import type { Lookup } from './terms.ts';
 import { literal, nodesIn, quoted } from './tree.ts';
 
 const pieceSize = 2 ** 19;
@@ -115,6 +116,7 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
   const description = { ...(await data.describe(tables)), shard: id };
   if (![description, withoutSamples(description)].some((each) => digestOf(each) === known[index]?.[1]))
     throw new Stale();
+  if (request.lookup) return await lookUp(data, request.lookup, ctx);
   await data.moveSpills(ctx);
   const files: (Sent | undefined)[] = [];
   let budget = byKeyOf(request, ctx)?.maxBytes ?? maxBytes;
@@ -142,6 +144,19 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     files[at] = { shard: id, node: ctx.node, ...size, ms: performance.now() - began };
   }
   return { is: 'written', shard: id, files };
+}
+
+async function lookUp(data: ShardData, lookup: Lookup, { node }: JobContext): Promise<ShardReply> {
+  const shard = data.id;
+  const began = performance.now();
+  // The usual way meets the same error, and reports it.
+  const found = await data
+    .of(lookup.from.table)
+    .lookUp?.(lookup)
+    .catch(() => undefined);
+  if (found === undefined) return { is: 'written', shard, files: [] };
+  const sent = { shard, node, rows: found.rows.length, bytes: found.bytes, ms: performance.now() - began };
+  return { is: 'found', rows: found.rows, sent, isLast: true };
 }
 
 /** The query that a shard runs for a fragment. */

@@ -2,7 +2,7 @@
 // files.
 import type { Session } from './engine.ts';
 import type { Read, TableFacts } from './messages.ts';
-import type { Work } from './terms.ts';
+import type { Lookup, Work } from './terms.ts';
 import { folded, quoted } from './tree.ts';
 
 /** A shard's description of a table. `sample`: some distinct values of the shard column, as texts. */
@@ -25,6 +25,8 @@ export interface Tables {
   ): Promise<string | undefined>;
   /** Lets the database do its part, and returns a query for the result. @throws Declined */
   delegate?(work: Work): Promise<string>;
+  /** Lets the database answer a whole statement. @throws Declined */
+  lookUp?(lookup: Lookup): Promise<{ rows: unknown[][]; bytes: number }>;
   /** Why `provide` has left filters to DuckDB since the last call. */
   takeReasons?(): string[];
 }

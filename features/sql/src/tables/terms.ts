@@ -55,6 +55,19 @@ export interface Work {
   readonly first?: { readonly count: number; readonly orders: readonly Order[] } | undefined;
 }
 
+/** A whole statement for a few rows of one table, which a database answers without DuckDB. */
+export interface Lookup {
+  readonly from: Pick<ColumnTerm, 'table' | 'source'>;
+  readonly columns: readonly ColumnTerm[];
+  readonly filters: readonly Term[];
+  readonly orders: readonly Order[];
+  readonly limit?: number;
+}
+
+/** A larger result takes the usual way. */
+export const maxLookupRows = 1_000;
+export const maxLookupBytes: number = 2 ** 18;
+
 export type Joined =
   | Pick<ColumnTerm, 'table' | 'source'>
   | { readonly left: Joined; readonly right: Joined; readonly isOuter: boolean; readonly on: readonly Term[] };
