@@ -19,7 +19,7 @@ export function Table<T>({ columns, rows, keyOf }: TableProps<T>): JSX.Element {
   const classOf = ({ isNumber, isExtra }: Column<T>): string =>
     `${isNumber ? 'number' : ''} ${isExtra ? 'extra' : ''}`.trim();
   return (
-    <div class="scroll">
+    <div class="scroll" tabIndex={0}>
       <table>
         <thead>
           <tr>
