@@ -22,7 +22,10 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
   const random = new RandomFilters(new Dice(LongRun.seed()), samples);
 
   /** Compares the answer with that of one DuckDB, and returns the plan as text. */
-  async function planOf(asked: string | Asked, options: Parameters<typeof expectSame>[2] = {}): Promise<string> {
+  async function expectSameWithPlan(
+    asked: string | Asked,
+    options: Parameters<typeof expectSame>[2] = {},
+  ): Promise<string> {
     let plan = '';
     const statement = typeof asked === 'string' ? { text: asked, isOrdered: asked.includes('ORDER BY') } : asked;
     await expectSame(shop, statement, { without: [], ...options, explain: (found) => (plan = String(found)) });
@@ -117,7 +120,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     'SELECT id, price + 1 FROM items RIGHT JOIN orders ON id = order_id ORDER BY price NULLS FIRST, id LIMIT 12',
     'SELECT count(*) FROM orders AS x JOIN orders AS y USING (id) WHERE x.cents < y.customer',
   ])('leaves to the database all of %s', async (text) => {
-    expect(await planOf(text)).not.toMatch(/in the database|a first plan|declined all/);
+    expect(await expectSameWithPlan(text)).not.toMatch(/in the database|a first plan|declined all/);
   });
 
   it('binds the values of a statement, and the items of its arrays', async () => {
@@ -140,7 +143,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     const rows = shop.ask({ text }, { explain: true });
     await rows.toArray();
     expect(rows.plan?.declined?.map((each) => each.reason).join()).toMatch(reason);
-    await planOf(text);
+    await expectSameWithPlan(text);
   });
 
   describe('with a row that fails each statement that reads it', () => {
@@ -165,14 +168,14 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
       'WHERE customer IN (SELECT id FROM customers WHERE region = 1)',
       'JOIN chosen ON chosen.id = customer WHERE mark = 3',
     ])('does not fetch it for %s', async (rest) => {
-      for (const small of [[], ['customers', 'chosen']]) await planOf(`${trapped} ${rest}`, { small });
+      for (const small of [[], ['customers', 'chosen']]) await expectSameWithPlan(`${trapped} ${rest}`, { small });
     });
   });
 
   it('joins all rows if a side leaves more keys than a list holds', async () => {
     const many = 'SELECT (19 - i) * 100 + id AS key FROM range(20) AS t(i), orders WHERE cents >= 0';
-    await planOf(`SELECT count(*) FROM items JOIN (${many}) ON key = order_id`);
-    await planOf(`SELECT count(*) FROM items JOIN (${many.replace('(19 - i)', 'i')}) ON key = order_id`);
+    await expectSameWithPlan(`SELECT count(*) FROM items JOIN (${many}) ON key = order_id`);
+    await expectSameWithPlan(`SELECT count(*) FROM items JOIN (${many.replace('(19 - i)', 'i')}) ON key = order_id`);
   });
 
   const inZone = async (zone: string, work: () => Promise<unknown>): Promise<void> => {
@@ -183,13 +186,13 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
   it.runIf(kind === 'postgres')('groups by the days of a zone, unless DuckDB begins them at another time', () =>
     inZone('Europe/Berlin', async () => {
       const text = "SELECT paid::DATE, count(*) FROM orders WHERE created < TIMESTAMPTZ '2024-04-09 12:00Z' GROUP BY 1";
-      expect(await planOf(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
+      expect(await expectSameWithPlan(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
       const night = "INSERT INTO orders (id, paid) VALUES (100, '2024-03-20 22:30Z'), (100, '2024-03-20 23:30Z')";
       await shop.one.run(night);
       await shop.write((at) => (at === shop.indexOf(100) ? night : 'SELECT 1'));
-      expect(await planOf('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' })).toContain(
-        'PostgreSQL begins a day at another time',
-      );
+      expect(
+        await expectSameWithPlan('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' }),
+      ).toContain('PostgreSQL begins a day at another time');
     }),
   );
 
@@ -216,7 +219,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
           if (!(await shop.one.run(text).catch(() => undefined))) continue;
           const refusal = await shop.rows(text, { tables, without: ['all'] }).then(() => '', String);
           if (/as its database would/.test(refusal)) continue;
-          await planOf(text, { tables });
+          await expectSameWithPlan(text, { tables });
           left -= 1;
         }
       }),

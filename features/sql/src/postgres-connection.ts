@@ -180,7 +180,7 @@ function parameterOf(value: unknown): Parameter {
   if (value === null) return null;
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);
   if (Array.isArray(value)) return `{${value.map(itemText).join()}}`;
-  return value instanceof Date ? value.toISOString() : String(value as string);
+  return value instanceof Date ? value.toISOString() : String(value);
 }
 
 function itemText(item: unknown): string {

@@ -2,9 +2,9 @@
 import type { Session } from './engine.ts';
 import type { Functions } from './functions.ts';
 import type { Typed } from './messages.ts';
-import type { Column, Formula, NameResolver, Scope } from './name-resolver.ts';
+import type { Column, NameResolver, Scope } from './name-resolver.ts';
 import { indexOf, renumbered, resolve, resolveKey } from './name-resolver.ts';
-import { isInteger, noRows, type Table } from './schema.ts';
+import { type Formula, isInteger, noRows, type Table } from './schema.ts';
 import { clausesOf, equated, groupsOf } from './spread.ts';
 import type { Expression, Query, Select } from './tree.ts';
 import * as tree from './tree.ts';

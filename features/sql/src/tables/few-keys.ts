@@ -1,10 +1,10 @@
 // Lets the few keys that one side of a join leaves filter the other side in its SQLite or PostgreSQL, if the two are not
 // in one database. The last stage first fetches up to 1,001 keys. If that is all of them, they become a list of IN.
 import type { Session } from './engine.ts';
-import type { Fragment, Read, Typed } from './messages.ts';
+import type { Fetch } from './fetch.ts';
+import type { Fragment } from './messages.ts';
 import { type Column, qualified, resolve } from './name-resolver.ts';
 import { readParts } from './parts.ts';
-import type { Fetch } from './plan.ts';
 import { conditionsOf, filteredBy, linksIn } from './reads.ts';
 import { gathered } from './splits.ts';
 import { subqueryIn, type Translating } from './term-builder.ts';
@@ -16,13 +16,6 @@ import * as tree from './tree.ts';
 export interface KeyQuery {
   readonly narrowed: Column;
   readonly query: Select;
-}
-
-export interface FewKeys {
-  /** The one of its fragment that gets the filter. */
-  readonly read: Read;
-  readonly column: Typed;
-  readonly fetch: Fetch;
 }
 
 /** The keys come from an earlier moment than the rows. An outer join would report a row without the partners it has. */

@@ -8,7 +8,8 @@ import { placesIn } from './decimal-places.ts';
 import { need } from './declined.ts';
 import { converterOf } from './direct-values.ts';
 import type { Session } from './engine.ts';
-import type { Read, Restriction, Typed } from './messages.ts';
+import type { Cell, ForeignColumn } from './foreign-column.ts';
+import type { Read, Typed } from './messages.ts';
 import { projection } from './schema.ts';
 import { gathered } from './splits.ts';
 import type { Found, Tables } from './storage.ts';
@@ -27,33 +28,6 @@ import {
   type Work,
 } from './terms.ts';
 import { folded, quoted } from './tree.ts';
-
-/** A column of a copy. */
-interface Cell {
-  readonly name: string;
-  /** The expression that is selected from the database. */
-  readonly selected: Sql;
-  /** Turns what the database gives into text. It gets no null. */
-  readonly textOf?: (value: unknown) => string;
-  /** DuckDB's SQL for what the text in `cell` is cast from. Default: the text. */
-  readonly decoded?: (cell: string) => string;
-}
-
-/** Its functions take the column's name in a query. */
-export interface ForeignColumn extends Typed, Omit<Cell, 'selected'> {
-  readonly selected: (name: Sql) => Sql;
-  /** False only if the database has checked that for all rows. */
-  readonly isNullable: boolean;
-  readonly restrictions: readonly Omit<Restriction, 'column'>[];
-  /** For a decimal without a fixed scale: returns the same column with the type that the plan has chosen. */
-  readonly as?: (type: string) => ForeignColumn;
-  /** The column as it compares in DuckDB, except in the rows that are `unusual`. Undefined: there is no such form. */
-  readonly operand?: ((name: Sql) => { value: Sql; unusual?: Sql }) | undefined;
-  /** A comparison with constants that an index can serve, and that finds at least the rows that DuckDB would. */
-  readonly near?: ((name: Sql, operator: string, texts: readonly string[]) => Sql | undefined) | undefined;
-  /** An aggregate that finds a value which `textOf` refuses, and which a sum or a count would hide. */
-  readonly misfit?: (name: Sql) => Sql;
-}
 
 export interface Dialect {
   /** Returns no column if there is no such table. */
@@ -119,7 +93,7 @@ export class ForeignTables implements Tables {
     const cells = columns.map((column) => ({ ...column, selected: column.selected(identifier(column.name)) }));
     const copy = await this.#copy(cells, sql`FROM ${printer.from({ table, source: 0 })} WHERE ${where}`);
     const valueOf = (column: Typed): string | undefined =>
-      columns.includes(column as ForeignColumn) ? decoded(column as ForeignColumn) : undefined;
+      columns.includes(column as ForeignColumn) ? decoded(column) : undefined;
     return `${projection(all, valueOf)} FROM ${copy}`;
   }
 

@@ -1,6 +1,6 @@
 // Resolves the names in a query to the columns of its tables. If DuckDB might decide otherwise, it finds none.
 import type { Typed } from './messages.ts';
-import type { Table } from './schema.ts';
+import type { Formula, Table } from './schema.ts';
 import type { Cte, Expression, From, Join, Query, Select } from './tree.ts';
 import { column as named, folded, isColumn, isJoin, isSelect, nodesIn, ownNodesIn, replaced } from './tree.ts';
 
@@ -12,9 +12,6 @@ export interface Column {
   /** Of a key that is no column, but is computed from those of its source. */
   readonly formula?: Formula;
 }
-
-/** An expression in which the name of each column is its index in some list. */
-export type Formula = Expression;
 
 /** A table, subquery or function in FROM. */
 export interface Source {

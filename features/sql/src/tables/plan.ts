@@ -8,23 +8,14 @@ import { placeOf } from '@muster/rexi';
 import type { Binder } from './binder.ts';
 import { need, reasonOf } from './declined.ts';
 import type { Session } from './engine.ts';
-import { type FewKeys, keyQueriesOf, type KeyQuery } from './few-keys.ts';
+import type { Fetch, FewKeys } from './fetch.ts';
+import { keyQueriesOf, type KeyQuery } from './few-keys.ts';
 import { filtersOf, splitForDatabase, workOf } from './foreign-plan.ts';
 import type { Functions } from './functions.ts';
 import type { Checked } from './guard.ts';
-import type {
-  Bound,
-  Delegation,
-  Description,
-  Explanation,
-  Fragment,
-  Read,
-  Rewrite,
-  ShardId,
-  Typed,
-} from './messages.ts';
+import type { Bound, Delegation, Description, Explanation, Read, Rewrite, ShardId, Typed } from './messages.ts';
 import { type Column, NameResolver, type Scope, type Source, typedOf } from './name-resolver.ts';
-import { inputName, type View, withRows } from './parts.ts';
+import { inputName, withRows } from './parts.ts';
 import { conditionsOf, filteredBy, type Link, linksIn, usesIn, withImplied } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';
 import { withCollations } from './shard-data.ts';
@@ -34,16 +25,6 @@ import { areKeys, type Translating } from './term-builder.ts';
 import { maxOperands, reasonIn } from './terms.ts';
 import type { Cte, Expression, From, Node, Query, Select } from './tree.ts';
 import * as tree from './tree.ts';
-
-/** A fragment, and the view under which the last stage reads its rows. */
-export interface Fetch extends View {
-  /** The query without the casts for its way. */
-  readonly sql: string;
-  readonly fragment: Fragment;
-  /** If it has a join, it may send more rows than its tables have. */
-  readonly mayMultiply?: boolean;
-  readonly fewKeys?: readonly FewKeys[];
-}
 
 export interface Plan {
   readonly fetches: readonly Fetch[];

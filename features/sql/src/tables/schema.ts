@@ -4,8 +4,10 @@ import { badOptions } from '@muster/base';
 import type { Sharding } from './declaration.ts';
 import type { Session } from './engine.ts';
 import type { Description, Restriction, ShardId, TableFacts, Typed } from './messages.ts';
-import type { Formula } from './name-resolver.ts';
-import { folded, quoted } from './tree.ts';
+import { type Expression, folded, quoted } from './tree.ts';
+
+/** An expression in which the name of each column is its index in some list. */
+export type Formula = Expression;
 
 /** The shard column: rows with equal values in columns of one `domain` are on the same shard. Nulls may be anywhere. */
 export interface ShardKey {

@@ -8,7 +8,8 @@ import { sum } from './file-list.ts';
 import { isShared } from './file-tables.ts';
 import type { Description, Fragment, Typed } from './messages.ts';
 import { inputName, withRows } from './parts.ts';
-import { type Fetch, type Plan, Planner, type Planning } from './plan.ts';
+import type { Fetch } from './fetch.ts';
+import { type Plan, Planner, type Planning } from './plan.ts';
 import { maxCountedBytes, maxSentBytes } from './storage.ts';
 
 /** Fewer bytes reach the last stage sooner than a small table reaches the shards. */

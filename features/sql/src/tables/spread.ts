@@ -3,7 +3,8 @@
 // joins, filters and groups, and checks that rows which must meet are on the same shard.
 import { need, reasonOf } from './declined.ts';
 import type { Functions } from './functions.ts';
-import type { Column, Formula, NameResolver, Scope, Source } from './name-resolver.ts';
+import type { Formula } from './schema.ts';
+import type { Column, NameResolver, Scope, Source } from './name-resolver.ts';
 import { computedKey, indexOf, renumbered, resolve, resolveKey, rootOf } from './name-resolver.ts';
 import type { Expression, From, Join, Query, Select } from './tree.ts';
 import { column, conjunctsOf, folded, isColumn, isJoin, isSelect, modifierOf, ownNodesIn, valueOf } from './tree.ts';

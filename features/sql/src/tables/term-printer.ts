@@ -3,7 +3,7 @@
 // database's own catalog or from a list, and values are bound.
 import { identifier, sql, type Sql } from '../statement.ts';
 import { Declined, need, reasonOf } from './declined.ts';
-import type { ForeignColumn } from './foreign-tables.ts';
+import type { ForeignColumn } from './foreign-column.ts';
 import { orderings, type TermList } from './term-lists.ts';
 import { type AmongTerm, type CallTerm, type ColumnTerm, type Joined, kindOf, type Term } from './terms.ts';
 
