@@ -176,6 +176,29 @@ describe('writeTo', () => {
     await expect(write('FROM sales', path, { format: 'csv', replace: true })).rejects.toThrow(/no plain file/);
   });
 
+  it('replaces no folder whose own files are named like those of partitions, and no link that leads nowhere', async () => {
+    const dir = fresh();
+    fs.writeFileSync(join(dir, 'data_2024.csv'), 'own');
+    await expect(write('FROM sales', dir, { partitionBy: 'kind', replace: true })).rejects.toThrow(/is no partition/);
+    fs.symlinkSync('missing.csv', join(dir, 'link.csv'));
+    await expect(write('SELECT 1', join(dir, 'link.csv'))).rejects.toThrow(/leads nowhere/);
+    expect(fs.readdirSync(dir).toSorted()).toEqual(['data_2024.csv', 'link.csv']);
+  });
+
+  it('keeps the owner and the group of a file that it replaces', async () => {
+    const path = join(fresh(), 'a.csv');
+    fs.writeFileSync(path, 'old');
+    if (process.getuid?.() === 0) fs.chownSync(path, 65_534, 65_533);
+    const { uid, gid } = fs.statSync(path);
+    await write('SELECT 1', path, { replace: true });
+    expect(fs.statSync(path)).toMatchObject({ uid, gid });
+  });
+
+  it('names the column whose value is too long for a folder', async () => {
+    const long = write("SELECT repeat('東', 40) AS city, 1 AS n", join(fresh(), 'all'), { partitionBy: 'city' });
+    await expect(long).rejects.toMatchObject({ code: 'limit', message: expect.stringContaining('"city"') as string });
+  });
+
   it.each([{}, { partitionBy: 'kind' }])('lets one of several writers of a path win, with %j', async (options) => {
     const dir = fresh();
     const writers = [0, 1, 2].map((n) => write(`SELECT ${n} AS n, 1 AS kind`, join(dir, 'a.csv'), options));

@@ -1,8 +1,8 @@
 // Lets a file or a folder appear whole or not at all. It grows in a hidden folder on the same file system, and gets its name in one step.
 import { spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { constants, existsSync, linkSync, renameSync, statSync } from 'node:fs';
-import { access, chmod, mkdir, readdir, realpath, rm, stat } from 'node:fs/promises';
+import { constants, existsSync, linkSync, lstatSync, renameSync, statSync } from 'node:fs';
+import { access, chmod, chown, mkdir, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { badOptions, type ClusterError } from '@muster/base';
@@ -39,8 +39,9 @@ export async function checkedTarget(given: Target): Promise<Target> {
 }
 
 async function checkFree({ path, isFolder, replace }: Target): Promise<void> {
-  const stats = statSync(path, { throwIfNoEntry: false });
+  const stats = lstatSync(path, { throwIfNoEntry: false });
   if (stats === undefined) return;
+  if (stats.isSymbolicLink()) throw badOptions(`${path} is a link that leads nowhere; remove it, or name its target.`);
   if (isFolder ? !stats.isDirectory() : !stats.isFile())
     throw badOptions(`${path} exists, and is no ${isFolder ? 'folder' : 'plain file'}; choose another name.`);
   if (!replace && (!isFolder || (await readdir(path)).length > 0)) throw existsError(path);
@@ -52,11 +53,12 @@ async function checkFree({ path, isFolder, replace }: Target): Promise<void> {
 }
 
 /** Finds something that no partitioned result has. A mistyped path must not cost somebody's documents. */
-async function foreignIn(folder: string): Promise<string | undefined> {
+async function foreignIn(folder: string, isPartition = false): Promise<string | undefined> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name);
-    if (entry.isFile() && /^(data_\d+\.[a-z.]+|\.DS_Store)$/.test(entry.name)) continue;
-    const foreign = entry.isDirectory() && entry.name.includes('=') ? await foreignIn(path) : path;
+    const isData = isPartition && /^data_\d+\.[a-z.]+$/.test(entry.name);
+    if (entry.isFile() && (isData || entry.name === '.DS_Store')) continue;
+    const foreign = entry.isDirectory() && entry.name.includes('=') ? await foreignIn(path, true) : path;
     if (foreign !== undefined) return foreign;
   }
   return undefined;
@@ -98,9 +100,14 @@ export class Draft implements AsyncDisposable {
   async publish(): Promise<void> {
     const { path, isFolder, replace } = this.#target;
     await checkFree(this.#target);
-    // A private report stays private.
+    // A private report stays private, and its readers keep it. Only root can give a file to another owner.
     const before = statSync(path, { throwIfNoEntry: false });
-    if (before) await chmod(this.path, before.mode);
+    if (before) {
+      await chown(this.path, before.uid, before.gid)
+        .catch(() => chown(this.path, -1, before.gid))
+        .catch(nothing);
+      await chmod(this.path, before.mode);
+    }
     await mkdir(dirname(path), { recursive: true });
     try {
       await whenFree(async () => {

@@ -1,5 +1,5 @@
 // Checks the arguments of `writeTo`, and decides from them how the result is written.
-import { aSwitch, aText, badOptions, checkOptions, type Rules } from '@muster/base';
+import { aSwitch, aText, badOptions, checkOptions, ClusterError, type Rules, shown } from '@muster/base';
 import type { Output } from './messages.ts';
 
 /** Options of `writeTo`. */
@@ -61,13 +61,22 @@ const encoded = (text: string): string =>
     (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 
+/** File systems take no longer name. */
+const maxName = 255;
+
+function folderOf(column: string, value: string | null): string {
+  const name = `${encoded(column)}=${value === null ? '__HIVE_DEFAULT_PARTITION__' : encoded(value)}`;
+  if (name.length <= maxName) return name;
+  throw new ClusterError(
+    'limit',
+    `The value ${shown(value)} of "${column}" is too long to name a folder; partition by a shorter value, such as an id.`,
+  );
+}
+
 /** The folders and the name of a partition's file, as Hive names them. No value can lead out of the result's folder. */
 export function pathOfPartition(output: Output, values: readonly (string | null)[]): string[] {
   const { format, hasTabs, packing, partitionBy } = output;
-  const folders = values.map(
-    (value, at) =>
-      `${encoded(partitionBy[at] as string)}=${value === null ? '__HIVE_DEFAULT_PARTITION__' : encoded(value)}`,
-  );
+  const folders = values.map((value, at) => folderOf(partitionBy[at] as string, value));
   const ending = { parquet: 'parquet', csv: hasTabs ? 'tsv' : 'csv', json: 'jsonl' }[format];
   return [...folders, `data_0.${ending}${packing ? `.${packing}` : ''}`];
 }
