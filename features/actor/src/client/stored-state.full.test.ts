@@ -234,3 +234,56 @@ describe('cluster.actors', () => {
     expect(() => actors().cart('')).toThrow('The key of an actor must be a string');
   });
 });
+
+describe('A named property of an array in a snapshot', () => {
+  type List = number[] & { total?: number };
+  const totalled = (list: List): List => Object.assign(list, { total: list.reduce((sum, one) => sum + one, 0) });
+  const push = (list: List, number: number): number => {
+    list.push(number);
+    return totalled(list).total ?? 0;
+  };
+  const deriving = {
+    init: () => totalled([]),
+    snapshot: (list: List) => list,
+    restore: (_key: string, saved: List) => totalled(saved),
+    snapshotMs: 500,
+  };
+  const withEvents = { ...deriving, apply: (list: List, number: number) => void push(list, number) };
+  const add: Step = (state) => push(state as never, 3);
+  const record: Step = (_, ctx) => ctx.record(3);
+  const total: Step = (state) => state['total'];
+
+  it.each([
+    ['at once', deriving.restore],
+    ['later', async (key: string, saved: List) => deriving.restore(key, saved)],
+  ])('is no loss if `restore` derives it %s', async (_, restore) => {
+    const { run, restart } = await started({ ...deriving, restore });
+    await run(add);
+    await restart();
+    expect([await run(total), await run(add)]).toEqual([3, 6]);
+  });
+
+  it('fails its message if `restore` does not bring it back', async () => {
+    const { scene, send } = await started({ ...deriving, init: () => [], restore: (_: string, saved: List) => saved });
+    expect(await scene.outcome(send(add).catch(String))).toContain('state.total cannot be saved');
+  });
+
+  it('does not keep a stored actor from starting', async () => {
+    const { run, restart } = await started({ init: () => [] });
+    await run((state) => (state as unknown as List).push(3));
+    await restart({ init: () => [], version: 2, migrate: totalled });
+    expect([await run(total), await run((state) => (state as unknown as List).push(4))]).toEqual([3, 2]);
+  });
+
+  it.each([
+    ['replaces the events if `restore` derives it', withEvents, true],
+    ['keeps the events otherwise', { ...withEvents, restore: (_: string, saved: List) => saved }, false],
+  ])('%s', async (_, options, isTrimmed) => {
+    const { scene, run, restart, log } = await started(options);
+    for (let count = 0; count < 20; count += 1) await run(record);
+    await scene.pass(2_000);
+    expect((await log()).length < 20).toBe(isTrimmed);
+    await restart();
+    expect(await run(total)).toBe(60);
+  });
+});

@@ -117,17 +117,18 @@ function restore(object: object, copy: object): void {
   if (isSame(object, copy) && strayKeysOf(copy).length === 0) return;
   const sort = sortOf(object);
   for (const key of strayKeysOf(object, sort)) Reflect.deleteProperty(object, key);
+  withStrayKeys(object, copy);
   if (sort === 'date') (object as Date).setTime((copy as Date).getTime());
   else if (sort === 'bytes') (copy as Buffer).copy(bytesOf(object));
-  else refill(withStrayKeys(object, copy), entriesOf(copy));
+  else refill(object, entriesOf(copy));
 }
 
 function isSame(object: object, copy: object): boolean {
   const sort = sortOf(object);
+  if (strayKeysOf(object, sort).length > 0) return false;
   if (sort === 'date') return Object.is((object as Date).getTime(), (copy as Date).getTime());
   if (sort === 'bytes') return bytesOf(object).equals(copy as Buffer);
   if (sort === 'record' || sort === 'instance') return hasSameFields(object as Fields, copy as Fields);
-  if (strayKeysOf(object, sort).length > 0) return false;
   if (sort === 'list') return isSameList(object as unknown[], copy as unknown[]);
   const keysOf = (map: object): unknown[] => (sort === 'map' ? [...Map.prototype.keys.call(map)] : []);
   return isSameList(keysOf(object), keysOf(copy)) && isSameList([...childrenOf(object)], [...childrenOf(copy)]);

@@ -27,6 +27,7 @@ import { FirstState } from './first-state.ts';
 import { SavedFirstState } from './saved-first-state.ts';
 import { relink, survey } from './shared-objects.ts';
 import { StateGuard } from './state-guard.ts';
+import { losesStrays, strayProperty } from './stray-properties.ts';
 
 const newKey = 'Use another key for the actor, or remove its log so that it begins with `init`.';
 
@@ -151,12 +152,13 @@ export class DurableState {
   #writing: 'no' | 'yes' | 'never again' = 'no';
   #isDeleted = false;
   /** Makes a state from a snapshot, without any effect on this actor. */
-  #rehearse: ((snapshot: unknown) => unknown) | undefined;
+  #rehearse: (snapshot: unknown) => unknown = refuse;
 
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
     const { apply = () => undefined } = options;
     this.output = new ActorOutput(actor);
-    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options) : undefined;
+    const rehearse = (snapshot: unknown): unknown => this.#rehearse(snapshot);
+    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options, rehearse) : undefined;
     this.keyed = new KeyedMessages(actor, this.output, this.stored);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
     this.#warn = warn;
@@ -175,6 +177,8 @@ export class DurableState {
     if (own !== undefined && agent.reads === true) Object.assign(ctx, { logged: this.#keepInLog(own) });
     const { host } = this.#actor;
     const { stored } = this;
+    this.#rehearse = (snapshot) =>
+      this.#options.restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse, remind: refuse });
     const first = new FirstState({ kind: this.#options, key, ctx, clock: host.clock });
     const factory: StateFactory = {
       ...(stored === undefined ? this.#fromEvents(key, ctx, first) : this.#fromChanges(stored)),
@@ -252,7 +256,9 @@ export class DurableState {
     const unsaved = await this.#savedFirst?.unsaved(this.isNew);
     this.#savedFirst = undefined;
     if (unsaved === undefined) return;
-    this.#firstState = { stored: asFirstState(this.#packWhole(unsaved.value)), waitsForEvent: unsaved.waitsForEvent };
+    // An actor with a log must start, whatever a later release has added to `init`.
+    const packed = this.#packWhole(unsaved.value, () => this.isNew);
+    this.#firstState = { stored: asFirstState(packed), waitsForEvent: unsaved.waitsForEvent };
   }
 
   /** Saves the result of `init`, if it might differ next time. */
@@ -267,16 +273,16 @@ export class DurableState {
     if (firstState !== undefined) this.keyed.recordFirst(firstState.stored);
   }
 
-  #packWhole(value: unknown): Uint8Array {
+  #packWhole(value: unknown, refusesStrays: () => boolean = () => true): Uint8Array {
     const packed = this.#actor.host.snapshotCodec.pack(value, 'snapshot');
-    return withLinks(withVersion(packed, this.#options.version), this.#isOwn ? [] : survey(value).links);
+    const { links = [], stray } = this.#isOwn ? {} : survey(value);
+    if (stray !== undefined && refusesStrays()) throw strayProperty(value, 'state', stray);
+    return withLinks(withVersion(packed, this.#options.version), links);
   }
 
   #fromEvents(key: string, ctx: InitContext, first: FirstState): StateFactory {
     const { snapshotCodec } = this.#actor.host;
     const { init, restore, apply, version = 1 } = this.#options;
-    this.#rehearse = (snapshot) =>
-      restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse, remind: refuse });
     return {
       init: () => {
         this.#restored = undefined;
@@ -481,7 +487,9 @@ export class DurableState {
     const value = await host.inside(this.#actor, () => snapshot?.(this.#state));
     const isWhole = value !== undefined || (await this.#needsNothing());
     if (this.#recorded > 0 || !isWhole) return undefined;
-    const bytes = this.#packWhole(value);
+    const loses = (): boolean =>
+      losesStrays(this.#options, host.snapshotCodec, this.#rehearse, { state: this.#state, value });
+    const bytes = this.#packWhole(value, loses);
     return () => this.#write(bytes);
   }
 
@@ -495,7 +503,7 @@ export class DurableState {
     try {
       // Only plain data can be compared, and its `restore` has no reason to open anything.
       if (!isDeepStrictEqual(snapshotCodec.unpack(snapshotCodec.pack(this.#state)), this.#state)) return false;
-      return isDeepStrictEqual(await host.inside(this.#actor, () => this.#rehearse?.(undefined)), this.#state);
+      return isDeepStrictEqual(await host.inside(this.#actor, () => this.#rehearse(undefined)), this.#state);
     } catch {
       return false;
     }

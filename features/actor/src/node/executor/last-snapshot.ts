@@ -9,7 +9,9 @@ import type { Mutex } from './mutex.ts';
 import type { HostedTask } from '@muster/worker/extension';
 import type { StepLimit } from './shared-deadlines.ts';
 import { isShared, SharedDeadlines, tell } from './shared-deadlines.ts';
+import { survey } from './shared-objects.ts';
 import { packWithRefs, passingRefRemedy } from './storing-codec.ts';
+import { strayProperty } from './stray-properties.ts';
 
 const empty = new Uint8Array(0);
 
@@ -39,10 +41,18 @@ function packed(actor: HostedTask, value: unknown): Uint8Array {
   const { host, job } = actor;
   const { packed: plain, passing } = packWithRefs(host.snapshotCodec, value, 'snapshot');
   // No message could fail in its place, and a refusal would lose the rest of the state.
-  if (passing.length > 0) {
-    const text = `The actor "${job.actor?.kind}" stores a reference to an object that ends with its node, session or owner, so it will be gone after a restart. ${passingRefRemedy}`;
-    host.send({ type: 'warning', text, once: text });
-  }
+  const warn = (what: string, why: string): void => {
+    const once = `The actor "${job.actor?.kind}" ${what}`;
+    host.send({ type: 'warning', text: `${once} ${why}`, once });
+  };
+  if (passing.length > 0)
+    warn(
+      'stores a reference to an object that ends with its node, session or owner, so it will be gone after a restart.',
+      passingRefRemedy,
+    );
+  const { stray } = survey(value);
+  if (stray !== undefined)
+    warn('loses a property at a restart, unless "restore" derives it.', strayProperty(value, 'snapshot', stray).text);
   const bytes = withVersion(plain, job.actor?.rules.version);
   if (bytes.length <= maxObjectBytes) return bytes;
   const text = `The snapshot has ${bytes.length} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;

@@ -1,5 +1,4 @@
-import { ClusterError } from '@muster/rexi';
-import { childrenOf, entriesOf, pathTo, refill, sortOf, strayKeysOf } from './state-objects.ts';
+import { childrenOf, entriesOf, refill, sortOf, strayKeysOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 
 // Preserves object identity in a stored state. A packed value is a tree, so an object that two paths lead to is in it
@@ -14,12 +13,15 @@ interface Survey {
   readonly links: readonly number[];
   /** Each object that can change. */
   readonly objects: Iterable<object>;
+  /** The first object with a property that packing drops. */
+  readonly stray: object | undefined;
 }
 
-/** Visits each object of a serializable value once. @throws ClusterError `not_serializable` if packing drops a property */
+/** Visits each object of a serializable value once. */
 export function survey(value: unknown): Survey {
   const numbers = new Map<object, number>();
   const links: number[] = [];
+  let stray: object | undefined;
   let count = 0;
   let lastRepetition = 0;
   let lastFirst = 0;
@@ -34,7 +36,7 @@ export function survey(value: unknown): Survey {
       lastFirst = first;
       return;
     }
-    if (strayKeysOf(object, sort).length > 0) throw strayKey(value, object);
+    if (strayKeysOf(object, sort).length > 0) stray ??= object;
     if (sort === 'record') visitFields(object as Record<string, unknown>);
     else for (const child of childrenOf(object, sort)) if (isObject(child)) visit(child);
   };
@@ -46,15 +48,7 @@ export function survey(value: unknown): Survey {
     }
   };
   if (isObject(value)) visit(value);
-  return { links, objects: numbers.keys() };
-}
-
-function strayKey(state: unknown, collection: object): ClusterError {
-  const path = `${pathTo(state, 'state', (object) => object === collection)}.${strayKeysOf(collection)[0]}`;
-  const why = Array.isArray(collection)
-    ? 'it is a property of an array, not an element. Keep it beside the array, or store only the elements: [...array].'
-    : 'it is a property of a Map or Set, not an entry. Use set() or add().';
-  return new ClusterError('not_serializable', `${path} cannot be saved: ${why}`, { detail: path });
+  return { links, objects: numbers.keys(), stray };
 }
 
 /** Joins the objects of an unpacked value again, in place. */

@@ -1,6 +1,6 @@
 /** Classifies the objects in an actor's state, and reads and replaces their contents. */
 import { EventEmitter } from 'node:events';
-import { inspect } from 'node:util';
+import { inspect, isDeepStrictEqual, types } from 'node:util';
 import { isObjectRef } from '@muster/store';
 import { isObject } from './state-fingerprint.ts';
 
@@ -48,10 +48,13 @@ function classesOf(prototype: object): unknown[] {
     : [Object.hasOwn(prototype, 'constructor') ? prototype.constructor : '', ...classesOf(parent)];
 }
 
-/** The properties that were set on a Map, Set or array, as by `map[key] = value`. No stored form has them. */
+/** The properties that were set on a Map, Set, array, Date or binary, as by `map[key] = value`. No stored form has them. */
 export function strayKeysOf(object: object, sort: Sort = sortOf(object)): readonly string[] {
   if (sort === 'list') return namedKeysOf(object as unknown[]);
-  return sort === 'map' || sort === 'set' ? Object.keys(object) : none;
+  if (sort === 'bytes' && types.isTypedArray(object))
+    // The comparison skips the indexes too.
+    return isDeepStrictEqual(object, object.subarray()) ? none : Object.keys(object).slice(object.length);
+  return sort === 'map' || sort === 'set' || sort === 'date' || sort === 'bytes' ? Object.keys(object) : none;
 }
 
 /** `Object.keys` makes a string of each index. From this length on, that costs more than `inspect`, which skips them. */

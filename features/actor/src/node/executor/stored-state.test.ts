@@ -169,3 +169,17 @@ it('An array that `snapshot` takes apart may have named properties, and an undo 
   state.list.total += state.list.push(3);
   expect([stored.undo(state), [...state.list], state.list.total]).toEqual([true, [1, 2], 3]);
 });
+
+it.each([
+  ['a Date', new Date(5)],
+  ['a Buffer', Buffer.alloc(5_000)],
+  ['a typed array', new Float64Array(3)],
+  ['an ArrayBuffer', new ArrayBuffer(3)],
+])('A property of %s is refused, and undone in place', (_, value) => {
+  const stored = new StoredState(codec, options);
+  const state = { value };
+  stored.begin(state);
+  Reflect.set(value, 'zone', 'UTC');
+  expect(() => stored.changeOf(state)).toThrow('state.value.zone cannot be saved');
+  expect([stored.undo(state), stored.changeOf(state)]).toEqual([true, undefined]);
+});

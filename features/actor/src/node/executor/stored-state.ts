@@ -12,6 +12,7 @@ import { addedNaN, fieldWithoutFirstValue, lackedField } from './added-field.ts'
 import { Checkpoint } from './checkpoint.ts';
 import { survey } from './shared-objects.ts';
 import { packWithRefs, passingRef } from './storing-codec.ts';
+import { losesStrays, strayProperty } from './stray-properties.ts';
 
 const nothing: Buffer = Buffer.alloc(0);
 /**
@@ -36,6 +37,8 @@ interface Packed {
   readonly value: unknown;
   readonly objects: Iterable<object>;
   readonly passing: readonly string[];
+  /** An object with a property that the bytes lack. */
+  readonly stray: object | undefined;
 }
 
 /** The packed state of a durable actor without `apply`. If a handler has changed the state, it packs all of it again. */
@@ -49,10 +52,18 @@ export class StoredState {
   #isNew = false;
   /** Earlier releases have stored references that a restart ends. Those must not fail later messages. */
   #oldRefs: ReadonlySet<string> | undefined;
+  /** The start of a stored actor has made stray properties, or `restore` would. Those must not fail messages. */
+  #allowsStrays = false;
+  readonly #rehearse: (saved: unknown) => unknown;
   readonly #codec: ValueCodec;
   readonly #options: ActorOptions<unknown, unknown>;
 
-  constructor(codec: ValueCodec, options: ActorOptions<unknown, unknown>) {
+  constructor(
+    codec: ValueCodec,
+    options: ActorOptions<unknown, unknown>,
+    rehearse = (saved: unknown): unknown => saved,
+  ) {
+    this.#rehearse = rehearse;
     this.#codec = codec;
     this.#options = options;
   }
@@ -80,6 +91,8 @@ export class StoredState {
     const { bytes } = this;
     this.#isNew = bytes.length === 0;
     const packed = this.pack(state);
+    if (this.#isNew) this.#refuseStrays(state, packed);
+    else this.#allowsStrays = packed.stray !== undefined;
     if (packed.passing.length > 0) this.#oldRefs = new Set(packed.passing);
     const seen = packed.bytes.equals(bytes) ? bytes : packed.bytes;
     this.#now = this.#saved = { bytes, seen, checkpoint: this.#checkpoint(state, packed) };
@@ -99,6 +112,7 @@ export class StoredState {
     const mustSave = this.#keepsFirst && bytes.length === 0;
     if (!mustSave && this.#isUntouched(state)) return undefined;
     const packed = this.pack(state);
+    this.#refuseStrays(state, packed);
     if (!mustSave && packed.bytes.equals(seen)) return undefined;
     const ref = packed.passing.find((key) => this.#oldRefs?.has(key) !== true);
     if (ref !== undefined) throw passingRef(packed.value, 'state', ref);
@@ -106,6 +120,13 @@ export class StoredState {
     if (lacked !== undefined) throw this.#isNew ? fieldWithoutFirstValue(lacked) : lackedField(lacked);
     this.#now = { bytes: packed.bytes, seen: packed.bytes, checkpoint: this.#checkpoint(state, packed) };
     return changeBetween(bytes, packed.bytes);
+  }
+
+  #refuseStrays(state: unknown, { value, stray }: Packed): void {
+    if (stray === undefined || this.#allowsStrays) return;
+    if (losesStrays(this.#options, this.#codec, this.#rehearse, { state, value }))
+      throw strayProperty(value, 'state', stray);
+    this.#allowsStrays = true;
   }
 
   /** To compare costs far less than to pack. `snapshot` may read more than the checkpoint has. */
@@ -128,7 +149,8 @@ export class StoredState {
 
   /** Whether the state has changed since `changeOf` looked at it. */
   differs(state: unknown): boolean {
-    return orUndefined(() => this.pack(state).bytes.equals(this.#now.seen)) !== true;
+    const packed = orUndefined(() => this.pack(state));
+    return packed?.bytes.equals(this.#now.seen) !== true || (packed.stray !== undefined && !this.#allowsStrays);
   }
 
   /** A change that needs no earlier one. */
@@ -142,12 +164,12 @@ export class StoredState {
     const value = snapshot === undefined ? state : snapshot(state);
     const plain = this.#codec.large().packPlain(value);
     const { packed, passing } = plain ? { packed: plain, passing: [] } : packWithRefs(this.#codec, value, 'state');
-    const { links, objects } = survey(value);
+    const { links, objects, stray } = survey(value);
     const whole = withLinks(withVersion(packed, version), links);
     // The codec may return a part of a buffer that it shares.
     const bytes = Buffer.from(whole);
     largeMemory.release(packed);
-    if (bytes.length <= maxListBytes) return { bytes, value, objects, passing };
+    if (bytes.length <= maxListBytes) return { bytes, value, objects, passing, stray };
     const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${bytes.length}. Divide it among several actors, or record events.`;
     throw new ClusterError('not_serializable', text, { detail: 'state' });
   }
