@@ -5,3 +5,4 @@ export { changeJobs } from './changes.ts';
 export type { JobChange } from './changes.ts';
 export { overviewOf } from './overview.ts';
 export type { QueueOverview, SeenJob } from './overview.ts';
+export { hasWorkflows } from './workflows.ts';

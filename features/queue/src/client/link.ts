@@ -24,6 +24,8 @@ export interface QueueHost {
   readonly queued?: Queued | undefined;
   /** For a job that descends from a queued one: finds that. `queue` is the name of any queue. */
   readonly ancestor?: ((queue: string) => Promise<Queued | undefined>) | undefined;
+  /** False: no job can have executed a workflow. */
+  hasWorkflows?(): boolean;
   /** References in the value are bound to this cluster. */
   unpack(bytes: Uint8Array): unknown;
 }

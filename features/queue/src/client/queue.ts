@@ -57,6 +57,7 @@ import type { Kin } from './parent.ts';
 import { Sender } from './sender.ts';
 import { SharedPolls } from './shared-polls.ts';
 import { notFound, Waits } from './waits.ts';
+import { cancelWorkflows } from './workflows.ts';
 
 /** Options of `cluster.queue`. */
 export interface QueueHandleOptions {
@@ -313,12 +314,17 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   }
 
   /**
-   * Cancels a job. A running one is killed, and this resolves when it and its child processes are dead.
+   * Cancels a job and its workflows. A running one is killed, and this resolves when it and its child processes are dead.
    * Returns whether the job is cancelled: false if it is unknown, or has completed or failed first.
    */
   async cancel(id: JobId): Promise<boolean> {
     const packed = await this.#ask<PackedInfo | undefined>({ op: 'cancel', id: checkedId(id) });
-    return (packed?.state === 'running' ? await this.#finished(packed.id, {}) : packed)?.state === 'cancelled';
+    const ended = packed?.state === 'running' ? await this.#finished(packed.id, {}) : packed;
+    if (ended?.state !== 'cancelled') return false;
+    const { host } = this.#link;
+    if (packed?.attempts.length !== 0 && host.hasWorkflows?.() === true)
+      await cancelWorkflows(host, this.name, ended.id);
+    return true;
   }
 
   /** Gives a failed or cancelled job all its attempts again. Returns false if there is no such job. */

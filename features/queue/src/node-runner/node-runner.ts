@@ -11,7 +11,8 @@ import { DirectCasts } from '@muster/coordinator';
 import { RosterAdmin } from '@muster/actor';
 import { overviewOf } from '../client/overview.ts';
 import { queuesAt } from '../client/queues.ts';
-import type { Outcome, WorkAnswer } from '../protocol.ts';
+import { cancelWorkflows, hasWorkflows } from '../client/workflows.ts';
+import type { Outcome, WorkAnswer, WorkMessage } from '../protocol.ts';
 import type { RunnerPort } from '../runner/runner.ts';
 import { actorKey, callerUrgency, maxValueBytes } from '../protocol.ts';
 import { logLineOf, outcomeOfError, outcomeOfValue, refusedMs } from '../runner/outcomes.ts';
@@ -335,7 +336,10 @@ export class NodeRunner {
     const ask = (kind: string, question: unknown): Promise<unknown> =>
       untraced(() => cluster.actor(kind, actorKey).call('ask', question, { timeout: 10_000 }));
     let isInquiring = false;
-    const note = (answer: WorkAnswer): WorkAnswer => {
+    const note = ({ ended }: WorkMessage, answer: WorkAnswer): WorkAnswer => {
+      // No caller of `cancel` knows the children that were cancelled with its job.
+      for (const { id, outcome } of ended)
+        if (outcome.is === 'interrupted' && hasWorkflows(cluster.nodes())) void cancelWorkflows(cluster, queue, id);
       const { inboxError: why, parents } = answer;
       if (parents !== undefined && !isInquiring) {
         isInquiring = true;
@@ -351,7 +355,7 @@ export class NodeRunner {
       call: async (handler, message, timeout) => {
         if (this.#isRedialling) throw new Error('The peers have not answered yet.');
         const answer = await untraced(() => actor.call(handler, message, { timeout }));
-        return (handler === workHandler ? note(answer as WorkAnswer) : answer) as never;
+        return (handler === workHandler ? note(message as WorkMessage, answer as WorkAnswer) : answer) as never;
       },
       run: (start, args, events) =>
         directCasts.run(

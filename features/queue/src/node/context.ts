@@ -18,6 +18,8 @@ class ClusterWithQueues extends JobCluster {
       actor: (kind, key) => this.actor(kind, key),
       unpack: (bytes) => this.unpack(bytes),
       carrier: () => this.carrier(),
+      // A job does not see the nodes.
+      hasWorkflows: () => true,
       queued: this.queuedJob?.(),
       ancestor: this.isOfQueue ? (queue) => this.#ancestor(queue) : undefined,
     });

@@ -12,6 +12,7 @@ import {
   aSwitch,
   aText,
   checkOptions,
+  isDoneWithin,
   isObject,
   oneOf,
   wallClock,
@@ -34,12 +35,12 @@ import type { Described, DescriptionCache } from './describe.ts';
 import { cacheOf, checkAgreement, checkRecord, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts, Taken } from './live-run.ts';
-import { runsKind } from './owner-client.ts';
+import { runsKind, type ActorLike } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
 import { jobsEndAfter, newRunId, thisProcess, waiting } from './presence.ts';
 import type { RunOptions } from './run.ts';
-import { listKey, listRuns, Run } from './run.ts';
+import { listKey, listMs, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
 import type { ListedRun, Command, ResourceOptions, Resources } from './records.ts';
 import type { Opening } from './runs.ts';
@@ -82,15 +83,13 @@ const resourceRules: Rules<ResourceOptions> = {
   moved: aSwitch,
 };
 
-/** Milliseconds that a run waits for the list of runs. */
-const listMs = 2_000;
 /**
  * Like `listMs`, inside a job, whose end would cancel the message. Another copy of the service has taken over the list
  * by then.
  */
 const jobListMs = 15_000;
-/** Milliseconds for which the cancel of a run that is opening waits for its owner. */
-const withdrawMs = 1_000;
+/** Milliseconds for which the cancel of a run that is opening waits for its owner, and then for the list. */
+const withdrawMs = 500;
 
 /** Holds the commands for an execution until it has a runner. */
 interface Commands {
@@ -385,11 +384,15 @@ export class Engine extends Run {
    * finishes that even if the wait for it ends first.
    */
   async #withdraw(opening: Opening): Promise<void> {
+    const bounds = { ms: withdrawMs, clock: this.clock };
     const withdraw = async (): Promise<void> => {
       const entry = await this.client.value('withdraw', opening);
       if (entry !== undefined) await this.#list(entry as ListedRun);
     };
-    await within(withdraw(), { ms: withdrawMs, clock: this.clock }).catch(() => undefined);
+    if (await isDoneWithin(withdraw(), bounds).catch(() => false)) return;
+    // This process may end before the answer, and `removeRuns` finds only listed runs.
+    const to: ListedRun = { ...opening.event.listed, status: 'cancelled' };
+    await within(this.#lister.call('relist', { to }, { timeout: Infinity }), bounds).catch(() => undefined);
   }
 
   get #cache(): DescriptionCache | undefined {
@@ -412,7 +415,11 @@ export class Engine extends Run {
   }
 
   async #list(entry: ListedRun): Promise<void> {
-    await this.#soon(untracedActor(this.#cluster.actor(runsKind, listKey)).call('list', entry, { timeout: Infinity }));
+    await this.#soon(this.#lister.call('list', entry, { timeout: Infinity }));
+  }
+
+  get #lister(): ActorLike {
+    return untracedActor(this.#cluster.actor(runsKind, listKey));
   }
 
   /** Bounds the wait for the list of runs, which may be on an unavailable node. */

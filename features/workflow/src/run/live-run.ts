@@ -134,13 +134,19 @@ export class LiveRun {
 
   /** Its process has gone in the middle of an execution, and no other is about to continue it. */
   get isInterrupted(): boolean {
-    return this.state.status === 'running' && this.#holder === undefined && this.successors === 0;
+    return this.#status === 'running' && this.#holder === undefined && this.successors === 0;
+  }
+
+  /** The status for people. See `RunState.cancelled`. */
+  get #status(): RunStatus | undefined {
+    const { status, listed } = this.state;
+    return status === 'running' && listed?.status === 'cancelled' ? 'cancelled' : status;
   }
 
   overview(): Overview {
     const { by, completed, listed } = this.state;
     const isHeld = this.#holder !== undefined;
-    const status = this.state.status ?? (isHeld && this.#holder?.isDryRun !== true ? 'running' : 'unknown');
+    const status = this.#status ?? (isHeld && this.#holder?.isDryRun !== true ? 'running' : 'unknown');
     const steps = this.#view === undefined ? this.state.steps : undefined;
     const recorded = { ...(listed && { listed }), ...(steps && { steps }) };
     return { name: this.name, status, isHeld, by, completed, view: this.#view, ...recorded };

@@ -143,3 +143,12 @@ it('A cancel during the opening leaves a run as it is that somebody else has beg
   await expect(handle.done).rejects.toMatchObject({ code: 'cancelled' });
   expect(await engine.overview()).toMatchObject({ status: 'completed' });
 });
+
+it('A run that is withdrawn during a stall is listed, although its process hears no answer any more', async () => {
+  const world = await warm();
+  world.stall = new Promise(() => undefined);
+  const handle = world.engineOf('second').execute();
+  await expect.poll(() => new Run(world.here, { run: 'second' }).overview()).toMatchObject({ status: 'running' });
+  await handle.cancel();
+  expect((await listRuns(world.here)).at(-1)).toMatchObject({ name: 'second', status: 'cancelled' });
+});

@@ -7,6 +7,7 @@ import { isPassing } from '@muster/actor/builtin';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
+import { propertyOf } from './failure.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
 import type { Facts, Overview } from './live-run.ts';
@@ -27,6 +28,9 @@ export interface RunOptions {
 
 /** The key of the owner that lists all runs. No run can have this name. */
 export const listKey = '*';
+
+/** Milliseconds that a run waits for the list of runs. */
+export const listMs = 2_000;
 
 /** Milliseconds between two polls of a run whose owner was lost, and how many. */
 const pollMs = 100;
@@ -196,12 +200,29 @@ export class Run {
     return this.log({ ...filter, level: 'error' });
   }
 
-  /** Asks the process that executes the run to cancel it. @throws EngineError `bad_options` if there is none */
-  cancel(): Promise<void> {
-    return this.#send({ is: 'cancel' });
+  /**
+   * Asks the process that executes the run to cancel it. An interrupted run is cancelled at once, and so is the queued job
+   * that would continue it. @throws EngineError `bad_options` if it is not running
+   */
+  async cancel(): Promise<void> {
+    const entry = (await this.client.value('order', { is: 'cancel' } satisfies Command)) as ListedRun | undefined;
+    if (entry === undefined) return;
+    const listed = new OwnerClient(this.#cluster, listKey, this.clock).value('list', entry);
+    await Promise.all([
+      this.#cancelJob(entry),
+      within(listed, { ms: listMs, clock: this.clock }).catch(() => undefined),
+    ]);
   }
 
-  /** Asks it to start nothing more. @throws EngineError `bad_options` */
+  async #cancelJob({ job }: ListedRun): Promise<void> {
+    try {
+      if (job !== undefined) await this.#cluster.queue?.(job.queue).cancel(job.id);
+    } catch (error) {
+      if (propertyOf(error, 'code') !== 'unknown_queue') throw error;
+    }
+  }
+
+  /** Asks the process that executes the run to start nothing more. @throws EngineError `bad_options` */
   pause(): Promise<void> {
     return this.#send({ is: 'pause' });
   }

@@ -182,6 +182,16 @@ describe('A command that a process has missed', () => {
     expect(await rows()).toEqual({ is: 'value', value: given });
   });
 
+  it('reaches it also if it has cancelled the run meanwhile, and the next process still waits', async () => {
+    const { run, claim } = ownerAfter('1@far');
+    await order(run, { is: 'cancel' }, { record: (event: RunEvent) => run.apply(event) });
+    expect([run.overview().status, run.isInterrupted]).toEqual(['cancelled', false]);
+    expect(await claim({ by: '2@near' })()).toEqual(doubt);
+    const rows = claim({ by: '1@far', fence: 1 });
+    await rows();
+    expect(await rows()).toEqual({ is: 'value', value: { is: 'cancel' } });
+  });
+
   it('does not stop the next execution', async () => {
     expect(await commandsFor({ by: '2@near', isForced: true }, 'cancel')).toBe('level');
   });

@@ -5,7 +5,7 @@
  * observers (`overview`, `follow`, `lines`, `order`). One extra instance keeps the list of all runs. The state is in
  * `LiveRun`, and `OwnerClient` is the client.
  */
-import { onAbort, systemClock } from '@muster/base';
+import { onAbort, systemClock, wallClock } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/actor';
 import { ownActor } from '@muster/actor/builtin';
 import { isDeepStrictEqual } from 'node:util';
@@ -245,12 +245,24 @@ export const runs: Actor = ownActor({
     report: async (run: LiveRun, { view, ...token }: FencingToken & { view: RunView | undefined }) =>
       reply(() => run.report(token, view)),
 
+    /** Answers with the run's entry for the list if it has cancelled an interrupted run. */
     order: async (run: LiveRun, order: Command, ctx: Context) =>
       reply(() => {
         // The stream to the process that executes the run may be lost, before or with the command.
         if (run.mayBeExecuted) ctx.record({ is: 'lines', lines: [], order });
+        if (order.is === 'cancel' && run.isInterrupted) {
+          ctx.record(run.state.cancelled(run.name, wallClock()));
+          return run.state.listed;
+        }
         run.command(order);
+        return undefined;
       }),
+
+    /** From a queue: the job of the execution with this entry is cancelled. Answers with the present entry. */
+    async jobCancelled({ name, state }: LiveRun, entry: ListedRun, ctx: Context) {
+      if (isDeepStrictEqual(state.listed, entry)) ctx.record(state.cancelled(name, wallClock()));
+      return state.listed;
+    },
 
     overview: (run: LiveRun) => reply(() => run.overview()),
 
@@ -288,8 +300,12 @@ export const runs: Actor = ownActor({
       }
     },
 
-    /** `list`, `unlist` and `runs` are for the instance that lists all runs. */
+    /** `list`, `relist`, `unlist`, `runs` and `ofJob` are for the instance that lists all runs. */
     list: async (_run: LiveRun, run: ListedRun, ctx: Context) => reply(() => ctx.record({ is: 'listed', run })),
+    /** Like `list`, but only in the place of `from`, or of nothing. */
+    async relist({ state }: LiveRun, { from, to }: { from?: ListedRun; to: ListedRun }, ctx: Context) {
+      if (isDeepStrictEqual(state.runs.get(to.name), from)) ctx.record({ is: 'listed', run: to });
+    },
     unlist: async ({ state }: LiveRun, name: string, ctx: Context) =>
       reply(() => {
         const run = state.runs.get(name);
@@ -297,6 +313,10 @@ export const runs: Actor = ownActor({
         return run !== undefined;
       }),
     runs: (run: LiveRun) => reply(() => [...run.state.runs.values()]),
+    ofJob: ({ state }: LiveRun, { queue, id }: { queue: string; id: string }) =>
+      [...state.runs.values()].filter(
+        ({ status, job }) => status === 'running' && job?.id === id && job.queue === queue,
+      ),
 
     /** With these two, a service finds the runs that nobody continues. The first is for the list. */
     running: (run: LiveRun) => [...run.state.runs.values()].filter(({ status }) => status === 'running'),

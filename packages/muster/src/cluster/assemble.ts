@@ -1,6 +1,6 @@
 // Builds the parts behind a `Cluster` handle: its coordinator, actors, queues and child requests. `Cluster` imports
 // only their types, so that a process loads their code when it first connects.
-import { Queues } from '@muster/queue/client';
+import { hasWorkflows, Queues } from '@muster/queue/client';
 import type { EventEmitter } from 'node:events';
 import {
   all,
@@ -79,7 +79,10 @@ export interface ClusterParts {
 
 /** The members of a cluster that its parts use. */
 export type Handle = EventEmitter<ClusterEvents> &
-  ChildrenOptions['caller'] & { actor(kind: string, key: string): PlainActor };
+  ChildrenOptions['caller'] & {
+    actor(kind: string, key: string): PlainActor;
+    nodes(): readonly { readonly jobs: readonly string[] }[];
+  };
 
 /** Creates the parts of a cluster, and connects them with each other. */
 export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams, hold: () => () => void): ClusterParts {
@@ -138,6 +141,7 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
     actor: (kind, key) => cluster.actor(kind, key),
     unpack: (bytes) => coordinator.codec.unpack(bytes),
     leaving: coordinator.shuttingDown.signal,
+    hasWorkflows: () => hasWorkflows(cluster.nodes()),
   });
   observeCluster(coordinator);
   const subscribeTo: ClusterParts['subscribe'] = (kind, key, given) => {

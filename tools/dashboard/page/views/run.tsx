@@ -34,7 +34,7 @@ export function RunView({ name }: { readonly name: string }): JSX.Element {
             effect={effect}
             button={button}
             hits={1}
-            whyNot={run.whyNot[op === 'resume' ? op : 'stop']}
+            whyNot={run.whyNot[op]}
           />
         ))}
     </>

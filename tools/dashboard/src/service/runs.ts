@@ -58,8 +58,10 @@ export async function runDetails(asked: Asked, query: URLSearchParams): Promise<
   const resumption = await resumptionOf(cluster, workflows, overview).catch((error: unknown) => ({
     whyNot: format(messageOf(error)),
   }));
+  const idle = overview.isHeld ? undefined : 'No process executes this workflow, so there is nothing to stop.';
   const whyNot = {
-    stop: overview.isHeld ? undefined : 'No process executes this workflow, so there is nothing to stop.',
+    pause: idle,
+    cancel: overview.status === 'running' ? undefined : idle,
     resume: 'whyNot' in resumption ? resumption.whyNot : undefined,
   };
   return { ...infoOf(overview), ...stepsOf(overview, errors, asked), whyNot };

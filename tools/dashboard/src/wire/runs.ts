@@ -49,6 +49,6 @@ export interface RunDetails extends RunInfo {
   readonly steps: readonly StepInfo[];
   /** Why it has failed, if no step has, as in a rollback. */
   readonly error?: RunError | undefined;
-  /** Why it cannot be paused or cancelled, and why it cannot be resumed. Undefined: it can. */
-  readonly whyNot: { readonly stop?: string | undefined; readonly resume?: string | undefined };
+  /** Why it cannot be paused, cancelled or resumed. Undefined: it can. */
+  readonly whyNot: { readonly [op in 'pause' | 'cancel' | 'resume']?: string | undefined };
 }
