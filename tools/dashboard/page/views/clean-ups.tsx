@@ -44,7 +44,7 @@ export function CleanUps(): JSX.Element {
       hint={
         list.length === 0
           ? 'When a request ends, a job is killed or a service dies, nothing of it may keep running.'
-          : `From the order until nothing was left: at most ${time(slowest)} for ${many(
+          : `From the kill until nothing was left: at most ${time(slowest)} for ${many(
               list.reduce((sum, { jobs }) => sum + jobs, 0),
               'job',
             )}.`

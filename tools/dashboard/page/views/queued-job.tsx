@@ -34,7 +34,8 @@ function Details(job: DetailsProps): JSX.Element {
     ['State', <JobState state={state} />],
     ['ID', <code>{id}</code>],
     ['Key', jobKey],
-    ['Priority', String(priority)],
+    // A node of 0.6 does not say it.
+    ['Priority', Number.isFinite(priority) && String(priority)],
     ['Added', moment(addedAt)],
     endedAt === undefined ? ['Due', moment(runAt)] : ['Ended', moment(endedAt)],
   ];
