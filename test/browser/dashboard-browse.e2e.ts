@@ -147,6 +147,35 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     }
   });
 
+  it('refuses a pause that nothing would end, hides keys through format, and lists no internal requests', async () => {
+    const project = browsedProject();
+    project.write('slow');
+    const { url } = await startBrowsed(
+      project,
+      `await cluster.queue('work').add('release', 'release-queued');
+      await new Engine(cluster, { run: 'foreign' }).register('install').execute().accepted;
+      whenThere('call').then(() => cluster.actor('cart', 'ann@example.com').call('add')).then(() => writeFileSync('called', 'yes'))`,
+    );
+    const send = async (run: string, op: string): Promise<string> => {
+      const headers = { 'content-type': 'application/json', 'sec-fetch-site': 'same-origin' };
+      const answer = await fetch(`${url}api/run`, { method: 'POST', headers, body: JSON.stringify({ run, op }) });
+      return `${answer.status} ${await answer.text()}`;
+    };
+    const page = await open(`${url}#/runs/release-queued`);
+    await expectSteps(page, ['done', 'running', 'waiting']);
+    expect.soft(await page.getByRole('button', { name: 'Pause' }).getAttribute('title')).toMatch(/Cancel it instead/);
+    expect.soft(await send('release-queued', 'pause')).toMatch(/^400 .*Cancel it instead/);
+    expect.soft(await send('foreign', 'pause')).toMatch(/^400 .*lacks the steps/);
+    expect.soft(await send('nothing', 'cancel')).toMatch(/^400 /);
+
+    project.write('call');
+    await project.read('called');
+    const observed = async (path: string): Promise<string> => (await fetch(`${url}observer/api/${path}`)).text();
+    for (const path of ['actors', 'tree', 'requests']) expect.soft(await observed(path)).toContain('[mail]');
+    const { list } = JSON.parse(await observed('requests')) as { list: { job: string }[] };
+    expect(list.map(({ job }) => job).filter((job) => /\$|^runs\./.test(job))).toEqual([]);
+  });
+
   it('shows a workflow as interrupted after a kill, and resumes it', async () => {
     const project = browsedProject();
     project.write('slow');

@@ -70,15 +70,49 @@ describe.skipIf(lacksBrowser)('The dashboard of a Cluster.start service', { time
     await page.getByText('1 key held').waitFor();
     await act(page, 'Pause', 'No job of work starts');
 
-    const removal = { queue: 'work', op: 'remove', state: 'failed', isAll: true, latest: 0 };
-    const headers = { 'content-type': 'application/json', 'sec-fetch-site': 'same-origin' };
-    const unseen = await fetch(`${url}api/queue`, { method: 'POST', headers, body: JSON.stringify(removal) });
-    expect(await unseen.text()).toContain('Nothing was removed');
-
     await textAt(new URL('/ping', url).href);
     for (const name of ['runs', 'pipelines', 'actors', 'errors', 'queues']) await textAt(`${url}api/${name}`);
     const { list } = JSON.parse(await textAt(`${url}api/requests`)) as { list: { job: string }[] };
     expect(list.map(({ job }) => job)).toEqual(['ping']);
+  });
+
+  it('changes only the jobs that were counted in the question, whichever match by the time of the answer', async () => {
+    const project = operatedProject();
+    const { url } = await startOperated(
+      project,
+      `const fail = async (id) => (await work.add('resize', {}, { id })).result().catch(() => undefined);
+       await fail('seen');
+       await work.add('mail', {}, { id: 'older', key: 'acme', delay: 600_000 });
+       void (async () => {
+         await whenThere('fail');
+         await fail('unseen');
+         await work.pause();
+         await Promise.all(Array.from({ length: 300 }, (_, n) => work.add('mail', {}, { id: 'm-' + n, key: 'acme' })));
+         writeFileSync('failed', 'yes');
+         await whenThere('swap');
+         await work.runNow('older');
+         await work.cancel('m-0');
+         writeFileSync('swapped', 'yes');
+       })();`,
+    );
+    const page = await open(`${url}#/queues`);
+    await page.getByRole('button', { name: 'Retry all' }).click();
+    await page.getByText('Retry: 1 failed job of work?').waitFor();
+    project.write('fail');
+    await project.read('failed');
+    await page.locator('dialog .danger').click();
+    await expect.soft(page.locator('.toast').innerText()).resolves.toContain('1 job retried.');
+
+    await page.goto(`${url}#/queues/work?state=waiting&key=acme`);
+    await page.getByText('300 jobs, the newest first').waitFor();
+    await page.getByRole('button', { name: 'Remove all' }).click();
+    await page.getByLabel('Type 300 to confirm').fill('300');
+    expect.soft(await page.getByRole('dialog').innerText()).toContain('with the key "acme"');
+    project.write('swap');
+    await project.read('swapped');
+    await page.locator('dialog .danger').click();
+    expect(await page.getByText(/jobs removed/).innerText()).toContain('299 jobs removed.');
+    await page.getByText('older', { exact: true }).waitFor();
   });
 
   it('shows the data of jobs only to operators and through format, and fits long texts and bad addresses', async () => {
@@ -95,6 +129,10 @@ describe.skipIf(lacksBrowser)('The dashboard of a Cluster.start service', { time
     expect(plain).toContain('"state":"completed"');
     expect(plain).not.toContain('ann-');
     expect(await textAt(`${observerUrl}api/queued-jobs?queue=work&search=ann-`)).toContain('"total":0');
+    expect.soft(await textAt(`${observerUrl}api/queued-jobs?queue=work&search=ann-secret`)).toContain('"total":0');
+    expect(await textAt(`${observerUrl}api/queued-jobs?queue=work&key=ann-secret`)).toContain(
+      'Only those who see keys',
+    );
     expect(await textAt(new URL(`/open/${question}`, url).href)).toBe(full);
 
     const page = await open(`${observerUrl}#/queues/work?id=bad`);

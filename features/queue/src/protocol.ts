@@ -226,7 +226,7 @@ export interface ListFilter {
 
 /** A queue of 0.6 ignores these fields. */
 export interface SearchFilter extends ListFilter {
-  /** A part of the id or of the job's name, in any case, or the whole key. */
+  /** A part of the id or of the job's name, in any case. Of a random id, at least 8 characters. */
   readonly search?: string | undefined;
   /** A part of the key matches too. Only for those who may see keys. */
   readonly searchesKeys?: boolean | undefined;
@@ -245,9 +245,8 @@ export interface ListPage {
   readonly jobs: readonly JobSummary[];
   /** For `after`. Undefined: that was all. */
   readonly next: number | undefined;
-  /** With `skip`: how many jobs match, the position of the newest one, and the job names that the queue knows. */
+  /** With `skip`: how many jobs match, and the job names that the queue knows. */
   readonly total?: number;
-  readonly latest?: number | undefined;
   readonly names?: readonly string[];
 }
 
@@ -305,7 +304,9 @@ export type Question =
   | WaitQuestion
   /** These parents in other queues have finished. */
   | { readonly op: 'release'; readonly parents: readonly (readonly [name: ParentName, isCancelled: boolean])[] }
-  | { readonly op: 'get' | 'cancel' | 'remove'; readonly id: string }
+  | { readonly op: 'get' | 'remove'; readonly id: string }
+  /** With `state`, which 0.6 ignores: only if the job still has it. */
+  | { readonly op: 'cancel'; readonly id: string; readonly state?: JobState }
   /** Only if the job's `runAt` is still this one. */
   | { readonly op: 'run-now'; readonly id: string; readonly runAt: number }
   /** Only jobs that still have this state. Answered with how many of them are gone. */

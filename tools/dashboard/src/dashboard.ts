@@ -95,7 +95,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const { clock = systemClock } = options.seams ?? {};
   const format = safeFormat(options.format);
   const now = (): number => clock.now();
-  const requests = new Requests(cluster, now);
+  const requests = new Requests(cluster, now, format);
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
   const queues = new QueueHistory({ source, operator, cluster, now, format, nodes: () => watcher.facts });
   const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });

@@ -40,7 +40,7 @@ export interface DashboardOptions {
   readonly hosts?: readonly string[];
   /** Observers too see the arguments, results, progress, log lines and keys of jobs. Default: only operators do. */
   readonly showJobData?: boolean;
-  /** Redacts the message of a failure, and the data of a job as text. Both may hold personal data. Default: all of it is shown. */
+  /** Redacts the message of a failure, the key of an actor, and the data of a job as text. They may hold personal data. Default: all of it is shown. */
   readonly format?: (message: string) => string;
   /**
    * Asks nodes every 10 s while no page is open, so that the last hour has no gaps. Default: nodes are asked only while a page is

@@ -1,52 +1,52 @@
-// Retries, cancels, starts or removes the jobs that an operator has selected in the dashboard.
+// Selects jobs for an operator of the dashboard, and retries, cancels, starts or removes those that were confirmed.
 import type { JobState, JobSummary, ListPage, PackedInfo, SearchFilter } from '../protocol.ts';
+import { searchPage } from './overview.ts';
 import type { Queue } from './queue.ts';
 
 export type JobChange = 'retry' | 'cancel' | 'run-now' | 'remove';
 
-/** Jobs that the operator has seen in this state: one, or all that match. Others are left alone. */
-export interface JobSelection extends SearchFilter {
-  readonly state: JobState;
-  readonly id?: string | undefined;
-  /** The `latest` of the list that the operator has seen. Jobs that were added or have finished since are not meant. */
-  readonly latest?: number | undefined;
-}
+/** `time` tells the job from a later one with its id, and its end from a later end. */
+export type SelectedJob = readonly [id: string, time: number];
 
-const batchSize = 250;
+const timeOf = ({ addedAt, endedAt = addedAt }: JobSummary): number => endedAt;
 
-/** Returns how many jobs it has changed. */
-export async function changeJobs(queue: Queue, change: JobChange, selection: JobSelection): Promise<number> {
-  // Oldest first, so that retried jobs keep their order.
-  const jobs = (await selected(queue, selection)).toReversed();
-  let count = 0;
-  for (let at = 0; at < jobs.length; at += batchSize)
-    count += await changeBatch(queue, change, jobs.slice(at, at + batchSize), selection.state);
-  return count;
-}
-
-async function selected(queue: Queue, { id, latest = Infinity, ...filter }: JobSelection): Promise<JobSummary[]> {
-  if (id !== undefined) {
-    const job = await queue.ask<PackedInfo | undefined>({ op: 'get', id });
-    // One that has begun meanwhile can still be cancelled.
-    return job !== undefined && (job.endedAt === undefined || job.state === filter.state) ? [job] : [];
-  }
-  const jobs: JobSummary[] = [];
-  for (let after: number | undefined = latest + 1; after !== undefined;) {
+/** The oldest first, so that retried jobs keep their order. */
+export async function selectJobs(queue: Queue, filter: SearchFilter): Promise<SelectedJob[]> {
+  // A queue of 0.6 would ignore the search, and list all jobs.
+  if (filter.search !== undefined) await searchPage(queue, filter, 0);
+  const selected: SelectedJob[] = [];
+  let after: number | undefined = Infinity;
+  while (after !== undefined) {
+    // From the newest, so that the list ends although further jobs come.
     const page: ListPage = await queue.ask({ op: 'list', ...filter, newest: true, limit: Infinity, after });
-    jobs.push(...page.jobs);
+    selected.push(...page.jobs.map((job) => [job.id, timeOf(job)] as const));
     after = page.next;
   }
-  return jobs;
+  return selected.toReversed();
 }
 
-async function changeBatch(queue: Queue, change: JobChange, jobs: JobSummary[], state: JobState): Promise<number> {
-  const ids = jobs.map(({ id }) => id);
+/** Changes those of the selected jobs that still have `state`. Returns how many. */
+export async function changeJobs(
+  queue: Queue,
+  change: JobChange,
+  state: JobState,
+  selected: readonly SelectedJob[],
+): Promise<number> {
+  const present = await Promise.all(selected.map(([id]) => queue.ask<PackedInfo | undefined>({ op: 'get', id })));
+  const jobs = selected.filter(([, time], index) => present[index]?.state === state && timeOf(present[index]) === time);
+  const ids = jobs.map(([id]) => id);
   if (change === 'remove') return queue.ask({ op: 'remove-all', ids, state });
   if (change === 'retry') {
-    const ended = jobs.flatMap(({ id, endedAt }) => (endedAt === undefined ? [] : [[id, endedAt] as const]));
-    await queue.ask({ op: 'retry', jobs: ended });
-    return ended.length;
+    await queue.ask({ op: 'retry', jobs });
+    return jobs.length;
   }
-  const changed = await Promise.all(ids.map((id) => (change === 'cancel' ? queue.cancel(id) : queue.runNow(id))));
+  const changed = await Promise.all(
+    ids.map((id) => (change === 'cancel' ? cancel(queue, id, state) : queue.runNow(id))),
+  );
   return changed.filter(Boolean).length;
+}
+
+async function cancel(queue: Queue, id: string, state: JobState): Promise<boolean> {
+  if (state === 'running') return queue.cancel(id);
+  return (await queue.ask<PackedInfo | undefined>({ op: 'cancel', id, state }))?.state === 'cancelled';
 }

@@ -2,7 +2,7 @@
 import { ClusterError } from '@muster/base';
 import type { QueueRequest } from '@muster/rexi';
 import { inspect } from 'node:util';
-import type { Attempt, JobState, JobSummary, ListPage, PackedInfo, QueueStats } from '../protocol.ts';
+import type { Attempt, JobState, JobSummary, ListPage, PackedInfo, QueueStats, SearchFilter } from '../protocol.ts';
 import type { JobInfo, Queue } from './queue.ts';
 
 /** The values of a job, as text. */
@@ -20,7 +20,7 @@ export type SeenJob = Omit<JobSummary, 'error'> & {
   readonly data?: JobData | undefined;
 };
 
-export interface QueueOverview extends Pick<ListPage, 'total' | 'names' | 'latest'> {
+export interface QueueOverview extends Pick<ListPage, 'total' | 'names'> {
   readonly stats?: QueueStats;
   /** The number of all schedules, of which `stats` has only some. */
   readonly scheduled?: number;
@@ -53,11 +53,20 @@ export async function overviewOf(queue: Queue, request: QueueRequest): Promise<Q
 
 async function pageOf(queue: Queue, request: QueueRequest, skip: number): Promise<QueueOverview> {
   const { job, key, search, withData = false } = request;
+  // The answer would confirm a guess.
+  if (key !== undefined && !withData)
+    throw new ClusterError('bad_options', 'Only those who see keys can filter by one. Search for an id or a job name.');
   const filter = { state: request.state as JobState | undefined, job, key, search, searchesKeys: withData };
-  const page = await queue.ask<ListPage>({ op: 'list', ...filter, newest: true, limit: pageSize, skip });
-  if (page.total === undefined && (skip > 0 || search !== undefined))
-    throw new ClusterError('bad_options', 'The node that keeps this queue is too old to search or page. Upgrade it.');
+  const page = await searchPage(queue, filter, skip);
   return { ...page, jobs: page.jobs.map((one) => seen(one, withData)) };
+}
+
+/** @throws ClusterError `bad_options` if the queue has ignored the search or `skip` */
+export async function searchPage(queue: Queue, filter: SearchFilter, skip: number): Promise<ListPage> {
+  const page = await queue.ask<ListPage>({ op: 'list', ...filter, newest: true, limit: pageSize, skip });
+  if (page.total === undefined && (skip > 0 || filter.search !== undefined))
+    throw new ClusterError('bad_options', 'The node that keeps this queue is too old to search or page. Upgrade it.');
+  return page;
 }
 
 /** Those whose name or job contains `search`, the next one first. */

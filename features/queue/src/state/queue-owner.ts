@@ -190,7 +190,8 @@ export class QueueOwner {
         case 'get':
           return this.#infoOf(question.id, now);
         case 'cancel':
-          core.cancel(question.id, now.wall);
+          if (question.state === undefined || this.#infoOf(question.id, now)?.state === question.state)
+            core.cancel(question.id, now.wall);
           return this.#infoOf(question.id, now);
         case 'remove':
           return core.remove(question.id, now.wall);

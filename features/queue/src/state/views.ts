@@ -81,6 +81,9 @@ export function finishedOf(
 
 const maxErrorBytes = 24_000;
 export const maxPage = 500;
+const randomId = /^[\da-f]{24}$/;
+/** Fewer characters are in many random ids by chance. */
+const minRandomPart = 8;
 
 /** Jobs in the order in which they were added, or have finished. A job that finishes between two pages may be on both. */
 export function pageOf(table: Table, question: ListQuestion, now: number): ListPage {
@@ -88,8 +91,8 @@ export function pageOf(table: Table, question: ListQuestion, now: number): ListP
   const limit = Math.min(question.limit, maxPage);
   const part = question.search?.toLowerCase() ?? '';
   const has = (text = ''): boolean => text.toLowerCase().includes(part);
-  const isFound = (job: Job): boolean =>
-    has(job.id) || has(job.name) || (searchesKeys ? has(job.key) : job.key === question.search);
+  const isInId = (id: string): boolean => has(id) && (part.length >= minRandomPart || !randomId.test(id));
+  const isFound = (job: Job): boolean => isInId(job.id) || has(job.name) || (searchesKeys && has(job.key));
   const fits = (job: Job): boolean =>
     (newest ? job.serial < after : job.serial > after) &&
     (name === undefined || job.name === name) &&
@@ -100,7 +103,7 @@ export function pageOf(table: Table, question: ListQuestion, now: number): ListP
     const all = jobsIn(table, state).flatMap((jobs) => firstOf(jobs, fits, Infinity));
     all.sort((a, b) => b.serial - a.serial);
     const jobs = all.slice(skip, skip + limit).map((job) => summaryOf(job, now));
-    return { jobs, next: undefined, total: all.length, latest: all[0]?.serial, names: [...table.names].sort() };
+    return { jobs, next: undefined, total: all.length, names: [...table.names].sort() };
   }
   const found = jobsIn(table, state).flatMap((jobs) =>
     newest ? lastOf(jobs, fits, limit) : firstOf(jobs, fits, limit),

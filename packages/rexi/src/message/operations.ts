@@ -190,7 +190,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     says: 'A queue that the node works off. Only an operator that asks `withData` gets the keys and values of its jobs.',
     takes:
       '`{queue, id?, state?, job?, key?, search?, page?, ofSchedules?, withData?}`: one job with its attempts, or a page of 100 jobs or schedules; with only `queue`, the counts and ten failed jobs',
-    answers: '`{stats?, scheduled?, jobs, total?, latest?, names?}`',
+    answers: '`{stats?, scheduled?, jobs, total?, names?}`',
   },
   'node-tree': {
     from: people,

@@ -5,7 +5,7 @@ import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { isOfNodes } from '../../src/wire/actions.ts';
 import { count } from '../format.ts';
-import { act, cutOffAt, hello } from '../state/server.ts';
+import { act, actionsDone, cutOffAt, hello } from '../state/server.ts';
 
 /** Something that an operator is about to do. */
 export interface Order {
@@ -18,6 +18,8 @@ export interface Order {
   /** How many things the action affects. Above 20, the operator must type this number to confirm. */
   readonly hits: number;
   readonly takesReason?: boolean;
+  /** Performs an action that takes several requests. Returns a sentence about the result. */
+  readonly send?: () => Promise<string>;
 }
 
 const maxUntyped = 20;
@@ -38,22 +40,47 @@ export function give(next: Order): void {
 interface ActionProps extends Order {
   /** The text in the view. Default: that of the dialog's button. */
   readonly label?: string;
-  /** Why the action is not possible, even for an operator. */
-  readonly whyNot?: string | false | undefined;
+  readonly whyNot?: ButtonProps['whyNot'];
 }
 
-/** The button of an action. A disabled one says why in its tooltip, and when it is pressed, since touch screens have no tooltips. */
+/** The button of an action that is known before it is pressed. */
 export function Action({ label, whyNot, ...next }: ActionProps): JSX.Element {
-  const why = refusalOf(next.action) ?? whyNot;
-  const press = (): void => {
-    if (why) said.value = { text: why, isBad: false };
-    else give(next);
+  return <ActionButton action={next.action} label={label ?? next.button} whyNot={whyNot} prepare={() => next} />;
+}
+
+interface ButtonProps {
+  readonly action: string;
+  readonly label: string;
+  /** Why the action is not possible, even for an operator. */
+  readonly whyNot: string | false | undefined;
+  readonly prepare: () => Order | Promise<Order>;
+}
+
+/** A disabled button says why in its tooltip, and when it is pressed, since touch screens have no tooltips. */
+export function ActionButton({ action, label, whyNot, prepare }: ButtonProps): JSX.Element {
+  const why = refusalOf(action) ?? whyNot;
+  const press = async (): Promise<void> => {
+    try {
+      if (why) {
+        said.value = { text: why, isBad: false };
+        return;
+      }
+      const next = await prepare();
+      // A slow answer must not replace a question that is being read.
+      if (order.value === undefined) give(next);
+    } catch (error) {
+      sayFailure(error);
+    }
   };
   return (
-    <button aria-disabled={Boolean(why)} title={why || undefined} onClick={press}>
-      {label ?? next.button} …
+    <button aria-disabled={Boolean(why)} title={why || undefined} onClick={() => void press()}>
+      {label} …
     </button>
   );
+}
+
+function sayFailure(error: unknown): void {
+  said.value = { text: error instanceof Error ? error.message : String(error), isBad: true };
 }
 
 export function Dialogs(): JSX.Element {
@@ -71,7 +98,7 @@ export function Dialogs(): JSX.Element {
   );
 }
 
-function Question({ action, fields, title, effect, button, hits, takesReason = false }: Order): JSX.Element {
+function Question({ action, fields, title, effect, button, hits, takesReason = false, send }: Order): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const why = useSignal('');
   const typed = useSignal('');
@@ -82,10 +109,12 @@ function Question({ action, fields, title, effect, button, hits, takesReason = f
     event.preventDefault();
     isBusy.value = true;
     try {
-      said.value = { text: await act(action, takesReason ? { ...fields, why: why.value } : fields), isBad: false };
+      const all = takesReason ? { ...fields, why: why.value } : fields;
+      said.value = { text: send ? await send() : (await act(action, all)).text, isBad: false };
     } catch (error) {
-      said.value = { text: error instanceof Error ? error.message : String(error), isBad: true };
+      sayFailure(error);
     }
+    actionsDone.value += 1;
     order.value = undefined;
   };
   return (

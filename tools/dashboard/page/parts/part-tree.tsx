@@ -6,8 +6,8 @@ import { many, time } from '../format.ts';
 export function PartTree({ parts }: { readonly parts: readonly PartFacts[] }): JSX.Element {
   return (
     <ul class="tree">
-      {parts.map((part) => (
-        <li key={part.id}>
+      {parts.map((part, index) => (
+        <li key={part.children ? part.id : index}>
           {part.children === undefined || part.children.length === 0 ? <Part {...part} /> : <Branch {...part} />}
         </li>
       ))}

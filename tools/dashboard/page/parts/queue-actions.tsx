@@ -2,30 +2,35 @@
 
 import type { JSX } from 'preact';
 import type { QueueStats } from '@muster/queue';
-import type { JobChange } from '@muster/queue/client';
-import { changeableIn } from '../../src/wire/actions.ts';
-import type { SeenJob } from '../../src/wire/answers.ts';
+import type { JobChange, SelectedJob } from '@muster/queue/client';
+import { changeableIn, maxChangedJobs } from '../../src/wire/actions.ts';
+import type { Changed, SeenJob, Selected } from '../../src/wire/answers.ts';
 import { many } from '../format.ts';
-import { Action } from './dialog.tsx';
+import { act } from '../state/server.ts';
+import { Action, ActionButton, type Order } from './dialog.tsx';
 
-const changes: Readonly<Record<JobChange, { verb: string; effect: string; rule: string }>> = {
+const changes: Readonly<Record<JobChange, { verb: string; done: string; effect: string; rule: string }>> = {
   retry: {
     verb: 'Retry',
+    done: 'retried',
     effect: 'A retried job gets all its attempts again.',
     rule: 'Only failed and cancelled jobs can be retried.',
   },
   'run-now': {
     verb: 'Run now',
+    done: 'brought forward',
     effect: 'The delay ends. Limits and a pause still apply.',
     rule: 'Only delayed jobs can be brought forward.',
   },
   cancel: {
     verb: 'Cancel',
+    done: 'cancelled',
     effect: 'A running job is killed. A cancelled job can be retried.',
     rule: 'A job that has finished cannot be cancelled.',
   },
   remove: {
     verb: 'Remove',
+    done: 'removed',
     effect: 'A removed job is gone for good, with its arguments and result.',
     rule: 'A running job cannot be removed. Cancel it first.',
   },
@@ -41,7 +46,8 @@ interface JobActionsProps {
   readonly showsAll?: boolean;
 }
 
-export function JobActions({ queue, job: { id, job, state }, showsAll = false }: JobActionsProps): JSX.Element {
+export function JobActions({ queue, job, showsAll = false }: JobActionsProps): JSX.Element {
+  const { id, state, addedAt, endedAt = addedAt } = job;
   return (
     <span class="actions">
       {allChanges
@@ -49,13 +55,8 @@ export function JobActions({ queue, job: { id, job, state }, showsAll = false }:
         .map((op) => (
           <Action
             key={op}
+            {...orderOf({ queue, op, state, id }, [[id, endedAt]], job.job)}
             label={changes[op].verb}
-            action="queue"
-            fields={{ queue, op, id, state }}
-            title={`${changes[op].verb}: ${job}?`}
-            effect={changes[op].effect}
-            button={`${changes[op].verb}: 1 job`}
-            hits={1}
             whyNot={!allows(state, op) && changes[op].rule}
           />
         ))}
@@ -63,39 +64,86 @@ export function JobActions({ queue, job: { id, job, state }, showsAll = false }:
   );
 }
 
+/** A queue and the filters of its list. */
+interface Selection {
+  readonly queue: string;
+  readonly state: string;
+  readonly job?: string;
+  readonly key?: string;
+  readonly search?: string;
+}
+
 interface BulkActionsProps {
-  /** The queue and the filters of the list. */
-  readonly selection: { readonly queue: string; readonly state: string; readonly latest?: number | undefined };
+  readonly selection: Selection;
   /** How many jobs match. Undefined: that is not known. */
   readonly total: number | undefined;
   readonly only?: readonly JobChange[];
 }
 
-/** Changes all jobs that match, on all pages. */
+/** Changes all jobs that match when the button is pressed, on all pages. */
 export function BulkActions({ selection, total, only = allChanges }: BulkActionsProps): JSX.Element {
   const { queue, state } = selection;
   const whyNot = (op: JobChange): string | false => {
     if (state === '') return 'Choose a state first.';
     if (!allows(state, op)) return changes[op].rule;
-    return total === undefined ? 'The queue has not counted these jobs.' : total === 0 && 'No job matches.';
+    return total === 0 && 'No job matches.';
+  };
+  const prepare = async (op: JobChange): Promise<Order> => {
+    const { jobs } = await act<Selected>('select-jobs', { ...selection, op });
+    if (jobs.length === 0) throw new Error('No job matches.');
+    return orderOf({ queue, op, state }, jobs, `${many(jobs.length, `${state} job`)} ${inWords(selection)}`);
   };
   return (
     <span class="actions">
       {only.map((op) => (
-        <Action
+        <ActionButton
           key={op}
+          action="change-jobs"
           label={op === 'run-now' ? 'Run all now' : `${changes[op].verb} all`}
-          action="queue"
-          fields={{ ...selection, op, isAll: true }}
-          title={`${changes[op].verb}: ${many(total ?? 0, `${state} job`)} of ${queue}?`}
-          effect={changes[op].effect}
-          button={`${changes[op].verb}: ${many(total ?? 0, 'job')}`}
-          hits={total ?? 0}
           whyNot={whyNot(op)}
+          prepare={() => prepare(op)}
         />
       ))}
     </span>
   );
+}
+
+function inWords({ queue, job, key, search }: Selection): string {
+  const filters = [job && `named "${job}"`, key && `with the key "${key}"`, search && `matching "${search}"`];
+  return [`of ${queue}`, ...filters].filter(Boolean).join(', ');
+}
+
+interface Change {
+  readonly queue: string;
+  readonly op: JobChange;
+  readonly state: string;
+  /** Of a job whose own button was pressed. */
+  readonly id?: string;
+}
+
+function orderOf(fields: Change, jobs: readonly SelectedJob[], what: string): Order {
+  const { verb, effect } = changes[fields.op];
+  return {
+    action: 'change-jobs',
+    fields,
+    title: `${verb}: ${what}?`,
+    effect,
+    button: `${verb}: ${many(jobs.length, 'job')}`,
+    hits: jobs.length,
+    send: () => sendChange(fields, jobs),
+  };
+}
+
+async function sendChange(change: Change, jobs: readonly SelectedJob[]): Promise<string> {
+  let count = 0;
+  const result = (): string => `${many(count, 'job')} ${changes[change.op].done}.`;
+  try {
+    for (let at = 0; at < jobs.length; at += maxChangedJobs)
+      count += (await act<Changed>('change-jobs', { ...change, jobs: jobs.slice(at, at + maxChangedJobs) })).count;
+  } catch (cause) {
+    throw count === 0 ? cause : new Error(`${(cause as Error).message} Before that: ${result()}`, { cause });
+  }
+  return count === jobs.length ? result() : `${result()} ${many(jobs.length - count, 'job')} had changed meanwhile.`;
 }
 
 /** Pauses a queue, or ends its pause or holds. */

@@ -11,7 +11,7 @@ export interface Column<T> {
 export interface TableProps<T> {
   readonly columns: readonly Column<T>[];
   readonly rows: readonly T[];
-  readonly keyOf: (row: T) => string;
+  readonly keyOf: (row: T, index: number) => string;
 }
 
 /** Renders rows as a table with the given columns. */
@@ -31,8 +31,8 @@ export function Table<T>({ columns, rows, keyOf }: TableProps<T>): JSX.Element {
           </tr>
         </thead>
         <tbody>
-          {rows.map((row) => (
-            <tr key={keyOf(row)}>
+          {rows.map((row, index) => (
+            <tr key={keyOf(row, index)}>
               {columns.map((column) => (
                 <td key={column.name} class={classOf(column)} data-name={column.name}>
                   {column.cell(row)}

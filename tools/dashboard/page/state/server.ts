@@ -116,14 +116,10 @@ export function ask<T>(name: string, query: Readonly<Record<string, string>> = {
   return answerTo<T>(`api/${name}?${new URLSearchParams(filled).toString()}`, { signal: AbortSignal.any(ends) });
 }
 
-/** Lets the server do something. Returns what has happened, in a sentence. */
-export async function act(name: string, fields: object): Promise<string> {
+/** Sends an action, and returns the server's answer. */
+export function act<T = Done>(name: string, fields: object): Promise<T> {
   const headers = { 'content-type': 'application/json' };
-  try {
-    return (await answerTo<Done>(`api/${name}`, { method: 'POST', headers, body: JSON.stringify(fields) })).text;
-  } finally {
-    actionsDone.value += 1;
-  }
+  return answerTo(`api/${name}`, { method: 'POST', headers, body: JSON.stringify(fields) });
 }
 
 async function answerTo<T>(url: string, init?: RequestInit): Promise<T> {

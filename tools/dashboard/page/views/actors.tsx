@@ -63,7 +63,7 @@ export function Actors(): JSX.Element {
   return (
     <Frame title="Actors" hint={hint} panel="actors" asked={asked} tools={tools}>
       {list?.length === 0 && <p class="empty">{query.search === '' ? 'No actor is listed.' : 'No actor matches.'}</p>}
-      {list?.[0] && <Table columns={columns} rows={list} keyOf={({ node, kind, key }) => `${node} ${kind}/${key}`} />}
+      {list?.[0] && <Table columns={columns} rows={list} keyOf={(_, index) => String(index)} />}
       <Rest of={asked.value} />
       {(next !== undefined || query.page !== '') && (
         <p class="pager">

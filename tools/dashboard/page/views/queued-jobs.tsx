@@ -17,7 +17,7 @@ export function QueuedJobs({ queue }: { readonly queue: string }): JSX.Element {
   const show = filter('show');
   const selection = { queue, state: filter('state'), job: filter('job'), key: filter('key'), search: filter('search') };
   const asked = useAnswer<QueueOverview>('queued-jobs', { ...selection, show, page: String(pageNumber()) }, 2_000);
-  const { jobs = [], stats, total, names = [], latest } = asked.value ?? {};
+  const { jobs = [], stats, total, names = [] } = asked.value ?? {};
   const isOfSchedules = show === 'schedules';
   const rows = isOfSchedules ? (stats?.schedules ?? []) : jobs;
   const thing = isOfSchedules ? 'schedule' : 'job';
@@ -41,7 +41,7 @@ export function QueuedJobs({ queue }: { readonly queue: string }): JSX.Element {
           <>
             <JobChoice names={names} />
             <Search name="key" label="Key" placeholder="Exact key" />
-            <BulkActions selection={{ ...selection, latest }} total={asked.isCurrent ? total : undefined} />
+            <BulkActions selection={selection} total={asked.isCurrent ? total : undefined} />
           </>
         )}
       </div>
@@ -53,6 +53,7 @@ export function QueuedJobs({ queue }: { readonly queue: string }): JSX.Element {
       {asked.value && asked.isCurrent && rows.length === 0 && <p class="empty">There is no such {thing}.</p>}
       {jobs.length > 0 && <JobTable queue={queue} jobs={jobs} />}
       {stats?.schedules[0] && <ScheduleTable queue={queue} schedules={stats.schedules} />}
+      {total === undefined && jobs.length === pageSize && <p class="hint">Muster 0.6 lists only the newest jobs.</p>}
       {total !== undefined && <Pager total={total} size={pageSize} />}
     </Frame>
   );

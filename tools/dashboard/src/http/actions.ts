@@ -6,16 +6,18 @@ import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
 import type { ServiceCluster } from '../service/cluster.ts';
 import { actOnRun, type Workflows } from '../service/run-actions.ts';
-import { changeQueue } from '../service/queue-actions.ts';
+import { actOnQueue, change, select } from '../service/queue-actions.ts';
 import type { Actions } from '../source.ts';
-import type { Done } from '../wire/answers.ts';
+import type { Changed, Done, Selected } from '../wire/answers.ts';
 import { isOfNodes, type NodeAction, type Refusals } from '../wire/actions.ts';
 import type { Visitor } from './exchange.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** `by` names the visitor, for logs. Returns a sentence about the result. */
-type Action<Handle> = (handle: Handle, fields: Fields, by: string, workflows?: Workflows) => Promise<string>;
+type ActionOnNodes = (operator: Actions, fields: Fields, by: string) => Promise<string>;
+type ActionInService = (cluster: ServiceCluster, fields: Fields, workflows?: Workflows) => Promise<Result>;
+type Result = Done | Selected | Changed;
 
 /** The handles through which a dashboard acts. */
 export interface Handles {
@@ -24,7 +26,7 @@ export interface Handles {
   readonly workflows?: Workflows | undefined;
 }
 
-const ofNodes: Readonly<Record<NodeAction, Action<Actions>>> = {
+const ofNodes: Readonly<Record<NodeAction, ActionOnNodes>> = {
   async kill(operator, { refs, coordinator, why }, by) {
     const reason = [typeof why === 'string' ? why.slice(0, 500) : '', by].filter(Boolean).join(' ');
     const which = typeof coordinator === 'string' ? { coordinator } : { refs: texts('refs', refs) };
@@ -51,9 +53,11 @@ const ofNodes: Readonly<Record<NodeAction, Action<Actions>>> = {
   },
 };
 
-const ofService: Readonly<Record<string, Action<ServiceCluster>>> = {
-  run: (cluster, fields, _by, workflows) => actOnRun(cluster, workflows, fields),
-  queue: changeQueue,
+const ofService: Readonly<Record<string, ActionInService>> = {
+  run: async (cluster, fields, workflows) => ({ text: await actOnRun(cluster, workflows, fields) }),
+  queue: actOnQueue,
+  'select-jobs': select,
+  'change-jobs': change,
 };
 
 /** Thrown if the page sends an action with invalid fields. */
@@ -78,11 +82,11 @@ export async function act(
   { operator, cluster, workflows }: Handles,
   body: string,
   { name: person }: Visitor,
-): Promise<Done | undefined> {
+): Promise<Result | undefined> {
   const by = person === undefined ? '' : `(${person}, in the dashboard)`;
   if (isOfNodes(name)) return operator && { text: await ofNodes[name](operator, fieldsOf(body), by) };
   const action = Object.hasOwn(ofService, name) ? ofService[name] : undefined;
-  return action && cluster && { text: await action(cluster, fieldsOf(body), by, workflows) };
+  return action && cluster && action(cluster, fieldsOf(body), workflows);
 }
 
 function fieldsOf(body: string): Fields {

@@ -9,42 +9,88 @@ interface Asked {
   readonly source: Pick<Source, 'actors'>;
   readonly now: () => number;
   readonly format: (message: string) => string;
+  readonly showJobData?: boolean;
 }
 
 type Found = Awaited<ReturnType<Source['actors']>>;
 
 const pageSize = 100;
 
-/** Pages begin behind a name, not at a number, so no node reads more than one page. The busiest actors have only one. */
-export async function actorPage({ source, now, format }: Asked, query: URLSearchParams): Promise<ActorPage> {
+/** Pages have numbers, since a name in their address would get past `format`. The busiest actors have only one page. */
+export async function actorPage(asked: Asked, query: URLSearchParams): Promise<ActorPage> {
   const search = query.get('search') ?? '';
-  const after = query.get('order') === 'busiest' ? undefined : (query.get('page') ?? '');
-  const { answers, failures } = await searchNodes(source, search, after);
+  const now = Math.round(asked.now());
+  if (query.get('order') === 'busiest') {
+    const { list, more, missing } = await batchOf(asked, { search, limit: pageSize });
+    return { now, list, more, missing };
+  }
+  const page = Math.max(1, Math.floor(Number(query.get('page'))) || 1);
+  const end = page * pageSize;
+  const all: ActorInfo[] = [];
+  const missing = new Map<string, Missing>();
+  let after: string | undefined = '';
+  while (after !== undefined && all.length <= end) {
+    const batch = await batchOf(asked, {
+      search,
+      after,
+      limit: after === '' ? Math.min(end + 1, maxListed) : maxListed,
+    });
+    all.push(...batch.list);
+    for (const one of batch.missing) missing.set(one.node, one);
+    after = batch.more > 0 ? batch.last : undefined;
+  }
+  const next = all.length > end ? String(page + 1) : undefined;
+  return { now, list: all.slice(end - pageSize, end), more: 0, missing: [...missing.values()], next };
+}
+
+interface Question {
+  readonly search: string;
+  /** Asks for the names behind this one. Undefined: for the busiest actors. */
+  readonly after?: string;
+  readonly limit: number;
+}
+
+/** Merges and redacts one answer of each node. `last` is the name behind which the next batch begins. */
+async function batchOf(
+  { source, format, showJobData }: Asked,
+  question: Question,
+): Promise<Omit<ActorPage, 'now'> & { readonly last: string | undefined }> {
+  const { search, after, limit } = question;
+  const { answers, failures } = await searchNodes(source, question);
   const all = withoutRepetitions(answers.flatMap(({ node, value }) => value.actors.map((one) => ({ ...one, node }))));
   all.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
   if (after === undefined) all.sort((a, b) => b.waiting - a.waiting || b.restarts - a.restarts);
-  const list = all.slice(0, pageSize).map((one) => ({ ...one, cause: one.cause && format(one.cause) }));
-  const more = answers.reduce((sum, { value }) => sum + value.more, all.length - list.length);
-  const missing = [...missingOf(failures), ...answers.flatMap(unsearchedAt)];
-  const page = { now: Math.round(now()), list, missing };
-  if (after === undefined) return { ...page, more };
-  const last = list.at(-1);
-  return { ...page, more: 0, next: more > 0 && last !== undefined ? nameOf(last) : undefined };
+  const first = all.slice(0, limit);
+  const shown = first.map((one) => ({ ...one, key: format(one.key), cause: one.cause && format(one.cause) }));
+  return {
+    // Otherwise an observer could guess a hidden key, letter by letter.
+    list: shown.filter((one) => showJobData === true || isFound(one, search)),
+    more: answers.reduce((sum, { value }) => sum + value.more, all.length - first.length),
+    missing: [...missingOf(failures), ...answers.flatMap(unsearchedAt)],
+    last: first.map(nameOf).at(-1),
+  };
+}
+
+function isFound(actor: Pick<ActorInfo, 'kind' | 'key'>, search: string): boolean {
+  return nameOf(actor).toLowerCase().includes(search.toLowerCase());
 }
 
 /** A node of 0.6 refuses a search, so its list is searched here. */
-async function searchNodes(source: Asked['source'], search: string, after: string | undefined): Promise<Found> {
-  const found = await source.actors({ search, after, limit: pageSize });
+async function searchNodes(source: Asked['source'], { search, after, limit }: Question): Promise<Found> {
+  const found = await source.actors({ search, after, limit });
   const only = found.failures.filter(({ error }) => error.text.includes('"search"')).map(({ address }) => address);
   if (only.length === 0) return found;
   const plain = await source.actors({ only, limit: maxListed });
-  const matches = (name: string): boolean => name > (after ?? '') && name.toLowerCase().includes(search.toLowerCase());
   const unsearched = [
     { place: 'some actors', why: `Muster 0.6 lists only those in memory, and at most ${maxListed}.` },
   ];
   const searched = plain.answers.map((answer) => ({
     ...answer,
-    value: { actors: answer.value.actors.filter((one) => matches(nameOf(one))), more: 0, unsearched },
+    value: {
+      actors: answer.value.actors.filter((one) => nameOf(one) > (after ?? '') && isFound(one, search)),
+      more: 0,
+      unsearched,
+    },
   }));
   return {
     answers: [...found.answers, ...searched],

@@ -165,6 +165,8 @@ export async function parts(asked: Asked, query: URLSearchParams): Promise<OfNod
   const { source, format } = asked;
   const shown = (part: PartFacts): PartFacts => ({
     ...part,
+    // That of an actor is `kind/key`.
+    id: part.id.replace(/(?<=\/).+/s, (key) => format(key)),
     cause: part.cause && format(part.cause),
     children: part.children?.map(shown),
   });

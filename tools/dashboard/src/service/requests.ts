@@ -38,12 +38,14 @@ export function forPolls(cluster: ServiceCluster): ServiceCluster {
 export class Requests {
   readonly #cluster: ServiceCluster | undefined;
   readonly #now: () => number;
+  readonly #format: (text: string) => string;
   readonly #ended: RequestInfo[] = [];
   /** The names of the jobs of all nodes, at the last poll. */
   #jobs: ReadonlySet<string> = new Set();
   #isOn = false;
 
-  constructor(cluster: ServiceCluster | undefined, now: () => number) {
+  constructor(cluster: ServiceCluster | undefined, now: () => number, format: (text: string) => string) {
+    this.#format = format;
     this.#cluster = cluster;
     this.#now = now;
   }
@@ -72,7 +74,9 @@ export class Requests {
   }
 
   #isShown({ job, trace }: RequestPlan): boolean {
-    return trace?.correlationId !== ownTrace.correlationId && !isOfQueue(job, this.#jobs);
+    const isOfWorkflow = job.startsWith('runs.') && this.#jobs.has('runs.order');
+    const isInternal = job.includes('.$') || isOfWorkflow || isOfQueue(job, this.#jobs);
+    return !isInternal && trace?.correlationId !== ownTrace.correlationId;
   }
 
   readonly #onEnded = (plan: RequestPlan): void => {
@@ -83,6 +87,10 @@ export class Requests {
 
   #infoOf({ trace, took, ...plan }: RequestPlan): RequestInfo {
     const traceId = trace?.traceparent?.split('-')[1];
-    return { ...plan, took, trace: traceId, at: Math.round(this.#now() - took) };
+    // The shard of a message to an actor has its key.
+    const parts = plan.parts.map((part) =>
+      typeof part.shard === 'string' ? { ...part, shard: this.#format(part.shard) } : part,
+    );
+    return { ...plan, parts, took, trace: traceId, at: Math.round(this.#now() - took) };
   }
 }

@@ -23,13 +23,29 @@ export async function actOnRun(
     throw badOptions('run must be the name of a workflow, and op must be pause, cancel or resume.');
   const { Run } = await import('@muster/workflow');
   const run = new Run(cluster, { run: name });
+  const overview = await answerSoon(run.overview());
+  if (overview.status === 'unknown') throw badOptions(`There is no workflow "${name}".`);
   if (op === 'resume') {
-    const resumption = await resumptionOf(cluster, workflows, await answerSoon(run.overview()));
+    const resumption = await resumptionOf(cluster, workflows, overview);
     if ('whyNot' in resumption) throw badOptions(resumption.whyNot);
     return resumption.resume();
   }
+  const whyNot = op === 'pause' && (await whyNoPause(workflows, overview));
+  if (whyNot) throw badOptions(whyNot);
   await answerSoon(run[op]());
   return op === 'pause' ? `${name} pauses when its running steps are completed.` : `${name} is being cancelled.`;
+}
+
+/** Undefined: the workflow can be paused, since an operator can also resume it. */
+export async function whyNoPause(
+  workflows: Workflows | undefined,
+  { name, isHeld, listed }: Overview,
+): Promise<string | undefined> {
+  if (!isHeld) return 'No process executes this workflow, so there is nothing to pause.';
+  if (listed?.isQueued === true)
+    return 'A pause would complete its queued job, and nothing would continue it. Cancel it instead: Resume then retries that job, and completed steps stay.';
+  if (listed?.command !== undefined || (await workflows?.(name)) !== undefined) return undefined;
+  return 'The dashboard lacks the steps of this workflow, so it could not resume it. Give it the option workflows.';
 }
 
 /** The queued job that has executed a workflow comes first: it outlives this process, and may have more to do afterwards. */
@@ -38,7 +54,6 @@ export async function resumptionOf(
   workflows: Workflows | undefined,
   { name, status, isHeld, listed }: Overview,
 ): Promise<Resumption> {
-  if (status === 'unknown') return { whyNot: `There is no workflow "${name}".` };
   if (status === 'completed') return { whyNot: 'This workflow is completed.' };
   if (isHeld) return { whyNot: 'A process executes this workflow.' };
   const byJob = listed?.job && (await resumptionByJob(cluster, listed.job));

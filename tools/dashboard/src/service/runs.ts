@@ -6,7 +6,7 @@ import { runsPerPage } from '../wire/runs.ts';
 import type { ServiceCluster } from './cluster.ts';
 import { answerSoon } from './cluster.ts';
 import type { Workflows } from './run-actions.ts';
-import { resumptionOf } from './run-actions.ts';
+import { resumptionOf, whyNoPause } from './run-actions.ts';
 import { stepsOf } from './run-steps.ts';
 
 interface Asked {
@@ -60,7 +60,7 @@ export async function runDetails(asked: Asked, query: URLSearchParams): Promise<
   }));
   const idle = overview.isHeld ? undefined : 'No process executes this workflow, so there is nothing to stop.';
   const whyNot = {
-    pause: idle,
+    pause: await whyNoPause(workflows, overview).catch((error: unknown) => format(messageOf(error))),
     cancel: overview.status === 'running' ? undefined : idle,
     resume: 'whyNot' in resumption ? resumption.whyNot : undefined,
   };

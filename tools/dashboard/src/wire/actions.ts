@@ -27,3 +27,6 @@ export const changeableIn: Readonly<Record<JobChange, readonly JobState[]>> = {
 };
 
 export const jobStates: readonly JobState[] = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'];
+
+/** The most jobs in one request for a change, so that it fits the body limits of frameworks. */
+export const maxChangedJobs = 100;

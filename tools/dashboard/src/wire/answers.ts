@@ -4,7 +4,7 @@
 import type { ClusterLoad } from '@muster/coordinator';
 import type { RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
-import type { QueueOverview, SeenJob } from '@muster/queue/client';
+import type { QueueOverview, SeenJob, SelectedJob } from '@muster/queue/client';
 import type { FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
 import type { ObjectServerCoreStats } from '@muster/store';
 
@@ -155,4 +155,14 @@ export interface ObjectServerInfo {
 /** The answer to an action. */
 export interface Done {
   readonly text: string;
+}
+
+/** The answer to the action `select-jobs`. */
+export interface Selected {
+  readonly jobs: readonly SelectedJob[];
+}
+
+/** The answer to the action `change-jobs`. */
+export interface Changed {
+  readonly count: number;
 }
