@@ -331,7 +331,7 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     await context.close();
   });
 
-  it('an operator kills all jobs of a service, and types their number if they are many', async () => {
+  it('an operator kills all jobs of a service but later ones, and types their number if they are many', async () => {
     const { url } = await open({ operator });
     const { page, context } = await openPage(browser, `${url}#/jobs?coordinator=${cluster.incarnation}`);
     const calls = Array.from({ length: 21 }, () =>
@@ -347,10 +347,15 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     const kill = page.getByRole('button', { name: 'Kill 21 jobs' });
     expect(await kill.isDisabled()).toBe(true);
     await page.getByLabel('Type 21 to confirm').fill('21');
+    const stop = new AbortController();
+    const later = cluster.call('hold', { beat: lab.beat() }, { signal: stop.signal }).catch((error: unknown) => error);
+    await page.locator('tbody tr', { hasText: 'hold' }).waitFor();
     await kill.click();
     // On a busy machine, some may still be ending.
     await page.getByText(/\d+ jobs killed/).waitFor();
     expect(new Set(await Promise.all(calls))).toEqual(new Set(['killed']));
+    stop.abort();
+    expect(await later).not.toMatchObject({ code: 'killed' });
     await context.close();
   });
 

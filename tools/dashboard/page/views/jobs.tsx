@@ -94,18 +94,19 @@ interface KillAllProps {
   readonly more: number;
 }
 
+/** Names each job, so that it spares those that begin while the operator reads the question. */
 function KillAll({ coordinator, jobs, more }: KillAllProps): JSX.Element {
-  const all = jobs.length + more;
+  const rest = more > 0 ? `, with ${many(more, 'more job')}` : '';
   const nodes = new Set(jobs.map(({ node }) => node)).size;
   return (
     <Action
       label="Kill all"
       action="kill"
-      fields={{ coordinator }}
-      title={`Kill all jobs of ${jobs[0]?.name ?? coordinator}?`}
-      effect={`This kills ${many(all, 'job')} on ${many(nodes, 'node')}. The service itself continues.`}
-      button={`Kill ${many(all, 'job')}`}
-      hits={all}
+      fields={{ refs: jobs.map(({ ref }) => ref) }}
+      title={`Kill the listed jobs of ${jobs[0]?.name ?? coordinator}?`}
+      effect={`This kills ${many(jobs.length, 'job')} on ${many(nodes, 'node')}. The service itself continues${rest}.`}
+      button={`Kill ${many(jobs.length, 'job')}`}
+      hits={jobs.length}
       takesReason
     />
   );

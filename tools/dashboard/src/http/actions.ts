@@ -27,10 +27,9 @@ export interface Handles {
 }
 
 const ofNodes: Readonly<Record<NodeAction, ActionOnNodes>> = {
-  async kill(operator, { refs, coordinator, why }, by) {
+  async kill(operator, { refs, why }, by) {
     const reason = [typeof why === 'string' ? why.slice(0, 500) : '', by].filter(Boolean).join(' ');
-    const which = typeof coordinator === 'string' ? { coordinator } : { refs: texts('refs', refs) };
-    const { killed, left, unknown, failures } = await operator.kill({ ...which, why: reason });
+    const { killed, left, unknown, failures } = await operator.kill({ refs: texts('refs', refs), why: reason });
     const rest = [
       left.length > 0 && `${jobs(left.length)} still end`,
       unknown.length > 0 && `${jobs(unknown.length)} had ended before`,
