@@ -8,5 +8,6 @@
 export { ownActor } from './declaration.ts';
 export { LogCheck } from './log-check.ts';
 export { logging, minLoggedBytes, type LoggedBytes, type LoggedValues, type Logging } from '../logged-bytes.ts';
+export { keepsShortLog } from '../short-log.ts';
 export { callWithRetry, isPassing, isRetryable } from './retry.ts';
 export { untracedActor } from './untraced.ts';

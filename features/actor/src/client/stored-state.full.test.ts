@@ -1,6 +1,7 @@
 import type { HandlerContext } from '../node/define/actor.ts';
 import { actor } from '../node/define/actor.ts';
 import { explain } from '../node/agent/archive/log-archive.ts';
+import { keepsShortLog } from '../short-log.ts';
 import { describe, expect, it } from 'vitest';
 import { cartOf, LivesScene } from '../../../../packages/coordinator/test/lives-scene.ts';
 import type { Cluster } from '../../../../packages/muster/src/cluster/cluster.ts';
@@ -286,4 +287,21 @@ describe('A named property of an array in a snapshot', () => {
     await restart();
     expect(await run(total)).toBe(60);
   });
+});
+
+it('A built-in kind that keeps short logs takes a snapshot only of a longer one', async () => {
+  const { scene, run, log } = await started({
+    [keepsShortLog]: true,
+    apply: (state: State) => void (state.count += 1),
+    snapshot: (state: State) => state,
+    restore: (_: string, saved: State) => saved,
+    snapshotMs: 500,
+  });
+  const recordAndWait = async (count: number): Promise<number> => {
+    for (let at = 0; at < count; at += 1) await run((_, ctx) => ctx.record(1));
+    await scene.pass(2_000);
+    return (await log()).length;
+  };
+  expect(await recordAndWait(20)).toBeGreaterThan(20);
+  expect(await recordAndWait(20)).toBeLessThan(20);
 });

@@ -7,7 +7,7 @@
  */
 import { onAbort, systemClock, wallClock } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/actor';
-import { ownActor } from '@muster/actor/builtin';
+import { keepsShortLog, ownActor } from '@muster/actor/builtin';
 import { isDeepStrictEqual } from 'node:util';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
@@ -116,6 +116,7 @@ async function* overviewsOf(run: LiveRun, inRows: boolean, ctx: Context): AsyncG
 export const runs: Actor = ownActor({
   isolation: 'shared',
   throws: 'reply',
+  [keepsShortLog]: true,
   logChecks: {
     ...{ ask: 'recent', overview: 'recent', facts: 'recent', lines: 'recent', runs: 'recent' },
     // These concern only what this activation has in memory, or end it.

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { orUndefined, shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import { logging, type Logging } from '../../logged-bytes.ts';
+import { keepsShortLog } from '../../short-log.ts';
 import type { InitContext, ActorOptions } from '../define/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../agent/journal/journal-entry.ts';
 import { asFirstState, isFirstState, readStored, withLinks, withVersion } from '../agent/journal/state-version.ts';
@@ -373,10 +374,12 @@ export class DurableState {
 
   /** Whether a snapshot would shorten the log, or one is half written. */
   get needsSnapshot(): boolean {
-    return (
-      (this.stored ?? this.#options.snapshot) !== undefined &&
-      (this.#recorded + this.#replies > 0 || this.isOverdue || this.#writing === 'yes')
-    );
+    return (this.stored ?? this.#options.snapshot) !== undefined && (this.#isLogLong || this.#writing === 'yes');
+  }
+
+  get #isLogLong(): boolean {
+    const minEntries = Reflect.get(this.#options, keepsShortLog) === true ? overdueEntries : 1;
+    return this.#recorded + this.#replies >= minEntries || this.isOverdue;
   }
 
   /** The log has got the reply to a message with an idempotency key. */
@@ -474,8 +477,7 @@ export class DurableState {
    */
   async snapshot(): Promise<(() => Promise<void>) | undefined> {
     const { snapshot } = this.#options;
-    const hasChanges = this.#recorded + this.#replies > 0 || this.isOverdue;
-    if (!hasChanges || (this.stored ?? snapshot) === undefined || !this.#mayWrite) return undefined;
+    if (!this.#isLogLong || (this.stored ?? snapshot) === undefined || !this.#mayWrite) return undefined;
     const { host } = this.#actor;
     this.#recorded = this.#replies = 0;
     this.isOverdue = false;
