@@ -16,7 +16,7 @@ import { Transaction } from '../document/transaction.ts';
 import { EngineError } from '../errors.ts';
 import type { FailureText } from './failure.ts';
 import { shown, textOf } from './failure.ts';
-import { awaitLateWork, lateMs, refuseInput } from './late-work.ts';
+import { awaitLateWork, lateMs, unlessAwaitingInput } from './late-work.ts';
 import type { Level } from './lines.ts';
 import { formsOf, masked } from './mask.ts';
 import { Output } from './output.ts';
@@ -206,16 +206,14 @@ export async function perform(
     local: (key, load, options) => ctx.local(key, output?.sparing(load) ?? load, options),
     dropLocal: (key) => ctx.dropLocal(key),
   };
-  const returned = new AbortController();
   let left = '';
   let result: Omit<Outcome, 'lines'>;
   try {
     // The first notice leaves at the end of this tick. It tells the engine where to look if the function blocks.
     if (output !== undefined) await nextTurn();
     signal.throwIfAborted();
-    const ends = [run(args, context), ...(output ? [refuseInput(anyWork, returned.signal)] : [])];
-    // Without a reason, each abort would make an error with its stack.
-    const value = await Promise.race(ends).finally(() => returned.abort('returned'));
+    const work = run(args, context);
+    const value = await (output === undefined ? work : unlessAwaitingInput(work, anyWork));
     if (types.isGeneratorObject(value))
       throw new EngineError('bad_options', {
         detail: 'a checkpoint cannot be a generator; make it an async function, and report with `ctx.progress`',

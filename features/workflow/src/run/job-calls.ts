@@ -91,13 +91,13 @@ export class JobCalls {
     let told: Notice | undefined;
     /** The error of an attempt that has failed, and waits to be killed. */
     let own: FailureText | undefined;
-    const stop = new AbortController();
-    const forget = onAbort(signal, () => stop.abort(signal.reason));
+    const stop = request.awaitsKill === true ? new AbortController() : undefined;
+    const forget = stop && onAbort(signal, () => stop.abort(signal.reason));
     const onProgress = (value: unknown, _part: unknown, from: NoticeSource): void => {
       const notice = value as Notice;
       lines.node = from.node;
       lines.hear(notice);
-      if (notice.error !== undefined && !stop.signal.aborted) {
+      if (notice.error !== undefined && stop?.signal.aborted === false) {
         own = notice.error;
         stop.abort();
       }
@@ -114,7 +114,7 @@ export class JobCalls {
     let isDead: Promise<boolean> | undefined;
     const ofJob = { [onCancel]: (confirmation: Promise<boolean>) => (isDead = confirmation) };
     try {
-      const options = { signal: stop.signal, onProgress, explain, retry, timeout: Infinity, ...ofJob };
+      const options = { signal: stop?.signal ?? signal, onProgress, explain, retry, timeout: Infinity, ...ofJob };
       const outcome = await this.#call(job, { ...request, takesLeft: !request.isDryRun }, options);
       await lines.last(outcome.lines);
       const { error } = outcome;
@@ -138,7 +138,7 @@ export class JobCalls {
       this.#logFailure(lines, { ...failure, message, stack: '', todo });
       return { is: 'failed', isLost: end === undefined && (known?.retryable ?? false), mayRun, message, node };
     } finally {
-      forget();
+      forget?.();
     }
   }
 

@@ -3,7 +3,7 @@
  * Watches a checkpoint's process for two mistakes: work that goes on after its function has returned, and a wait for
  * standard input that can never end.
  */
-import { pause, systemClock as clock } from '@muster/base';
+import { pause, systemClock as clock, type Timer } from '@muster/base';
 import { createHook } from 'node:async_hooks';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -56,11 +56,27 @@ function watchFiles(onUse: () => void): () => void {
   };
 }
 
-/** Rejects when standard input has ended and nothing else could wake the checkpoint, which is when Node ends a script. */
-export async function refuseInput(open: OpenWork, signal: AbortSignal): Promise<void> {
-  // Most checkpoints have ended by then, and are spared the measurement.
-  await pause(lateMs / 12, { clock, signal });
-  if (signal.aborted) return;
+/**
+ * Settles like `work`, or rejects when standard input has ended and nothing else could wake the checkpoint, which is
+ * when Node ends a script.
+ */
+export function unlessAwaitingInput(work: unknown, open: OpenWork): Promise<unknown> {
+  let watching: AbortController | undefined;
+  let timer: Timer | undefined;
+  return new Promise((resolve, reject) => {
+    Promise.resolve(work).then(resolve, reject);
+    // Most checkpoints have ended by then, and are spared the measurement.
+    timer = clock.after(lateMs / 12, () => {
+      watching = new AbortController();
+      refuseInput(open, watching.signal).catch(reject);
+    });
+  }).finally(() => {
+    timer?.cancel();
+    watching?.abort();
+  });
+}
+
+async function refuseInput(open: OpenWork, signal: AbortSignal): Promise<void> {
   for (let quiet = 0; quiet < 12;) {
     const before = process.cpuUsage();
     await pause(lateMs / 12, { clock, signal });

@@ -228,7 +228,8 @@ export class Ownership {
 
   /** Lets go of the run. */
   async close(): Promise<void> {
-    this.#end.abort();
+    // Without a reason, it would make an error with its stack.
+    this.#end.abort('closed');
     await this.#holding;
     this.#stopTimers();
   }

@@ -59,10 +59,11 @@ const keptMs = 7 * 86_400_000;
 const ended = '"ended"';
 
 export class Spool {
-  readonly path: string;
   /** The spellings of the secrets that no line may show. */
   readonly forms: readonly string[];
   readonly #attempt: Attempt;
+  readonly #dataDir: string;
+  #path: string | undefined;
   #file: number | undefined;
   #isOver: boolean = false;
   #cursor: Cursor = { after: 0 };
@@ -72,9 +73,14 @@ export class Spool {
   #lost: number = 0;
 
   constructor(dataDir: string, attempt: Attempt, forms: readonly string[] = []) {
-    this.path = pathOf(dataDir, attempt);
+    this.#dataDir = dataDir;
     this.forms = forms;
     this.#attempt = attempt;
+  }
+
+  /** Takes two hashes, which a silent attempt is spared. */
+  get path(): string {
+    return (this.#path ??= pathOf(this.#dataDir, this.#attempt));
   }
 
   /** Never throws, whatever it gets. */
@@ -156,11 +162,12 @@ export class Spool {
   /** Copies the lines that earlier executions of the run have left on this node, because their process was killed. */
   async takeLeft(): Promise<void> {
     const { run, id, fence } = this.#attempt;
-    const dir = dirname(this.path);
+    const dir = folderIn(this.#dataDir);
     if (!fs.existsSync(dir)) return;
+    const prefix = hashOf(run);
     for (const name of orUndefined(() => fs.readdirSync(dir)) ?? []) {
       const found = join(dir, name);
-      const header = name.startsWith(hashOf(run)) ? headerOf(found) : undefined;
+      const header = name.startsWith(prefix) ? headerOf(found) : undefined;
       if (header === undefined || (id !== undefined && header.id !== undefined && header.id !== id)) {
         orUndefined(() => sweep(found));
         continue;
@@ -281,8 +288,12 @@ function isAlive(writer: Header | undefined): boolean {
   return writer?.start !== undefined && startMarkOf(writer.pid) === writer.start;
 }
 
+function folderIn(dataDir: string): string {
+  return join(dataDir, 'runs');
+}
+
 function pathOf(dataDir: string, { run, id = '', checkpoint, fence, attempt }: Attempt): string {
-  return join(dataDir, 'runs', `${hashOf(run)}-${fence}-${hashOf(id + checkpoint)}-${attempt}`);
+  return join(folderIn(dataDir), `${hashOf(run)}-${fence}-${hashOf(id + checkpoint)}-${attempt}`);
 }
 
 /** Hashes a name, which may be too long for a file name. */

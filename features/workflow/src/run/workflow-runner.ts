@@ -284,7 +284,8 @@ export class WorkflowRunner {
   #take(event: ExecutionEvent): void {
     const effects = this.#execution.take(event);
     if ('name' in event) this.#show(event.name, event.is === 'committed' ? { percent: 100 } : {});
-    if (!this.#execution.mayStart) this.#stopDelays.abort();
+    // Without a reason, each abort would make an error with its stack.
+    if (!this.#execution.mayStart) this.#stopDelays.abort('stopped');
     for (const effect of effects) this.#perform(effect);
   }
 
@@ -333,11 +334,13 @@ export class WorkflowRunner {
   }
 
   async #attempt({ name, job, args, timeout }: Checkpoint, attempt: number): Promise<Ended> {
+    if (timeout === Infinity)
+      return this.#call(job, name, { args, attempt, signal: this.#cancel.signal, dropsValue: true });
     const stop = new AbortController();
     const forget = onAbort(this.#cancel.signal, () => stop.abort(this.#cancel.signal.reason));
     // With this reason, the node counts the attempt as failed.
     const expire = (): void => stop.abort(new ClusterError('deadline', `The time limit of ${timeout} ms is over.`));
-    const timer = timeout === Infinity ? undefined : this.#options.clock.after(timeout, expire);
+    const timer = this.#options.clock.after(timeout, expire);
     try {
       const ended = await this.#call(job, name, { args, attempt, signal: stop.signal, dropsValue: true });
       if (ended.is === 'failed' && stop.signal.aborted && !this.#cancel.signal.aborted)
@@ -349,7 +352,7 @@ export class WorkflowRunner {
         });
       return ended;
     } finally {
-      timer?.cancel();
+      timer.cancel();
       forget();
     }
   }
