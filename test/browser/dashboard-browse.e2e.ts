@@ -176,7 +176,7 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     expect(list.map(({ job }) => job).filter((job) => /\$|^runs\./.test(job))).toEqual([]);
   });
 
-  it('shows a workflow as interrupted after a kill, and resumes it', async () => {
+  it('shows a workflow as interrupted after a kill, cancels and resumes it', async () => {
     const project = browsedProject();
     project.write('slow');
     const { child } = await startBrowsed(
@@ -192,6 +192,8 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     await expectRows(page, ['release interrupted']);
     await page.getByRole('link', { name: 'release' }).click();
     await expectSteps(page, ['done', 'not completed', 'not completed']);
+    await press(page, 'Cancel');
+    await page.locator('.state', { hasText: 'cancelled' }).waitFor();
     await press(page, 'Resume');
     await expectSteps(page, ['done', 'done', 'done']);
   });
