@@ -1,6 +1,7 @@
 /** Checks an LMDB file for damage before it is opened, since the library would crash on it. */
 import { open, stat } from 'node:fs/promises';
 import { endianness } from 'node:os';
+import { flushHandle } from '@muster/base/os';
 import { BackendError } from '../backend-error.ts';
 import { lacksPages, metaAt } from './damage.ts';
 
@@ -35,7 +36,7 @@ async function isUsable(path: string): Promise<boolean> {
     const isWhole = async (): Promise<boolean> => !(await lacksPages(read, size)) || (await file.stat()).size > size;
     if (size >= minBytes && magicAt >= 0 && (!isKnownLayout || (await isWhole()))) return true;
     // Waits for a write that is under way.
-    await file.sync();
+    await flushHandle(file);
     return false;
   } finally {
     await file.close();

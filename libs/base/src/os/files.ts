@@ -1,5 +1,7 @@
 // The interface for file operations that each operating system implements, and the flush that they share.
-import { open } from 'node:fs/promises';
+import { fsync } from 'node:fs';
+import { open, type FileHandle } from 'node:fs/promises';
+import { promisify } from 'node:util';
 
 /**
  * The file operations that differ between operating systems. File names differ too: macOS and Windows ignore case, macOS ignores
@@ -30,11 +32,18 @@ export interface Files {
 /** Errors of file systems that cannot flush a directory, such as some of the network. They offer nothing better. Windows says EISDIR. */
 const unsupported: ReadonlySet<unknown> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EISDIR']);
 
-/** libuv makes this F_FULLFSYNC on macOS, and FlushFileBuffers on Windows. */
+/**
+ * Use it in place of a handle's `sync` and `datasync`, which throw under Yarn's Plug'n'Play. libuv makes it F_FULLFSYNC on macOS, and
+ * FlushFileBuffers on Windows.
+ */
+export function flushHandle({ fd }: FileHandle): Promise<void> {
+  return promisify(fsync)(fd);
+}
+
 export async function flushOpened(path: string, flags: 'r' | 'r+'): Promise<void> {
   const handle = await open(path, flags);
   try {
-    await handle.sync();
+    await flushHandle(handle);
   } catch (error) {
     if (!unsupported.has((error as NodeJS.ErrnoException).code)) throw error;
   } finally {

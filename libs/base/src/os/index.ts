@@ -9,6 +9,7 @@ import type { Sockets } from './sockets.ts';
 import { files as windowsFiles } from './windows/files.ts';
 import { sockets as windowsSockets } from './windows/sockets.ts';
 
+export { flushHandle } from './files.ts';
 export * from './given-files.ts';
 export { livenessOf, machineMark, startMarkOf } from './liveness.ts';
 export type { SystemName } from './name.ts';

@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { hasLoneSurrogate } from '@muster/base';
-import { os } from '@muster/base/os';
+import { flushHandle, os } from '@muster/base/os';
 
 /** A record of a log on its way to the database. */
 export interface Frame {
@@ -94,7 +94,7 @@ export class AheadFile {
       this.#size = size;
     }
     await this.#writeAt(this.#end, bytes);
-    if (this.#mustFlush) await this.#file.datasync();
+    if (this.#mustFlush) await flushHandle(this.#file);
     this.#end = end;
   }
 

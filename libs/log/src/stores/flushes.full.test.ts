@@ -1,5 +1,4 @@
-import { constants, mkdtempSync, promises, rmSync } from 'node:fs';
-import { open, type FileHandle } from 'node:fs/promises';
+import fs, { constants, mkdtempSync, promises, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,6 +15,7 @@ describe('Where a write does not pass the cache of the drive', () => {
     Object.assign(os.files, { writesThrough: false });
     return async () => {
       vi.restoreAllMocks();
+      syncBuiltinESMExports();
       await logs.close();
       Object.assign(os.files, { writesThrough });
       rmSync(directory, { recursive: true, force: true });
@@ -25,11 +25,8 @@ describe('Where a write does not pass the cache of the drive', () => {
   it.each([false, true])('an append is not acknowledged if the flush behind it fails (alone: %s)', async (alone) => {
     logs = await lmdbLogs({ directory, alone });
     await logs.open('a').append([Uint8Array.of(1)]);
-    const probe = await open(join(directory, 'probe'), 'w');
-    await probe.close();
-    const handles = Object.getPrototypeOf(probe) as FileHandle;
-    const flush = alone ? vi.spyOn(handles, 'datasync') : vi.spyOn(os.files, 'flush');
-    flush.mockRejectedValue(new Error('no flush'));
+    vi.spyOn(fs, 'fsync').mockImplementation((_, done) => done(new Error('no flush')));
+    syncBuiltinESMExports();
     await expect(logs.open('a').append([Uint8Array.of(2)])).rejects.toThrow('no flush');
   });
 

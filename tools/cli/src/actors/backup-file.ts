@@ -11,7 +11,7 @@ import { badUsage } from '@muster/base/cli';
 import { createHash } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { isPipe, os } from '@muster/base/os';
+import { flushHandle, isPipe, os } from '@muster/base/os';
 import { Spool } from './spool.ts';
 
 export interface ActorLog {
@@ -50,7 +50,7 @@ export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): 
       }
     }
     await file.writeFile(`${text}${JSON.stringify({ sha256: hash.update(text).digest('hex') })}\n`);
-    await file.sync();
+    await flushHandle(file);
     await rename(draft, path);
     await os.files.flush(dirname(path));
     return count;

@@ -2,7 +2,8 @@ import files from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { os } from '@muster/base/os';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { digestOf, filesById } from './snapshots.ts';
 
 /** No test can cut the power, so this one listens to what the disk is asked. */
@@ -10,7 +11,7 @@ function listen(): string[] {
   const steps: string[] = [];
   const real = { ...files };
   const use = (functions: Partial<typeof files>): void => (Object.assign(files, functions), syncBuiltinESMExports());
-  onTestFinished(() => use({ writeFile: real.writeFile, rename: real.rename, rm: real.rm, open: real.open }));
+  onTestFinished(() => use({ writeFile: real.writeFile, rename: real.rename, rm: real.rm }));
   use({
     async writeFile(path, data, options) {
       await real.writeFile(path, data, options);
@@ -18,12 +19,9 @@ function listen(): string[] {
     },
     rename: (from, to) => real.rename(from, to).then(() => void steps.push('rename')),
     rm: (path, options) => real.rm(path, options).then(() => void steps.push('remove')),
-    async open(path, flags) {
-      const handle = await real.open(path, flags);
-      const sync = handle.sync.bind(handle);
-      return Object.assign(handle, { sync: () => sync().then(() => void steps.push(`flush ${String(path)}`)) });
-    },
   });
+  const flush = vi.spyOn(os.files, 'flush').mockImplementation(async (path) => void steps.push(`flush ${path}`));
+  onTestFinished(() => flush.mockRestore());
   return steps;
 }
 
