@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Transaction } from '../../features/sql/src/connections.ts';
 import type { Connection } from '../../features/sql/src/driver.ts';
-import { connect } from '../../features/sql/src/postgres-connection.ts';
+import * as postgres from '../../features/sql/src/postgres-connection.ts';
 import { connectionOf } from '../../features/sql/src/sqlite.ts';
 import { sql } from '../../features/sql/src/statement.ts';
 import { reasonOf } from '../../features/sql/src/tables/declined.ts';
@@ -28,7 +28,7 @@ async function open(kind: string, zone: string): Promise<Connection> {
     return connectionOf(createRequire(import.meta.url)('better-sqlite3')(':memory:'), 'write', () => true);
   const server = await startPostgres();
   onTestFinished(() => server.stop());
-  const connection = await connect(new URL(server.url), 'write', zone);
+  const connection = postgres.connectionOf(await postgres.openSession({ url: server.url }), 'write', zone);
   await connection.begin();
   await connection.run(sql`CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad')`);
   return connection;

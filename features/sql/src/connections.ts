@@ -1,6 +1,6 @@
 // The connection pool of `muster/sql`: gives each job a transaction on its shard's database.
 import { AsyncResource } from 'node:async_hooks';
-import { badOptions, ClusterError, retry, systemClock, whenAborted } from '@muster/base';
+import { badOptions, ClusterError, messageOf, retry, systemClock, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Access, Connection, Driver, Replica } from './driver.ts';
 
@@ -64,7 +64,7 @@ export class Connections {
       if (!isRestartable || !driver.isBusy(error)) throw error;
       throw new ClusterError(
         'overloaded',
-        'The database has no connection to spare; allow it more, or read fewer streams at once.',
+        `The database has no connection to spare (${messageOf(error)}); allow it more, or read fewer streams at once.`,
         { cause: error, detail: 'database-full' },
       );
     });

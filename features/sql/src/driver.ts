@@ -86,7 +86,7 @@ export interface Driver {
   nameOf(replica: Replica): string;
   /** Only a writer creates a missing database. A reader would take it for an empty shard. */
   open(replica: Replica, access: Access): Promise<Connection>;
-  /** Whether `open` has failed only because others use the database. */
+  /** Whether `open` has failed only because others use the database, or because its server says to try later. */
   isBusy(error: unknown): boolean;
   /** Writes a consistent copy to `file`. Returns what else `restore` needs, as JSON data. */
   dump(replica: Replica, file: string, ctx: JobContext): Promise<unknown>;

@@ -1,5 +1,6 @@
 // One connection to PostgreSQL through `pg`: it runs transactions, reads rows in batches, and converts their values.
-import { importPeer } from '@muster/backends';
+import { failureOf, stateOf } from '@muster/backends';
+import type { Address } from '@muster/backends/postgres';
 import type { Client, Connection as Wire, FieldDef } from 'pg';
 import { checkNames, isoTime } from './columns.ts';
 import type { Access, Column, Connection, Row } from './driver.ts';
@@ -36,11 +37,8 @@ export const firstOwnType = 16_384;
 
 const readerOf = ({ dataTypeID }: FieldDef): Reader => readers.get(dataTypeID) ?? ['opaque', String];
 
-/** With this, the server ends a statement whose client is gone. No other way works after the client was killed. */
-export const watchClient = 'client_connection_check_interval=250';
-
 /** They last for one transaction, so that they also hold behind a pooler. */
-const settings = [watchClient, 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex'];
+const settings = ['DateStyle=ISO', 'extra_float_digits=3', 'bytea_output=hex'];
 
 /** As DISCARD ALL, which cannot share a message with the end of a transaction. Behind a pooler, only that message reaches the same session. */
 const reset =
@@ -54,23 +52,60 @@ const firstCount = 32;
 const fetchFirst = messagesOf(`FETCH ${firstCount} FROM muster`);
 const closeCursor = messagesOf('CLOSE muster');
 
-export async function connect(url: URL, access: Access, timeZone = 'server'): Promise<Connection> {
-  const { default: pg } = await importPeer('postgres adapter', 'pg', () => import('pg'));
-  const client = new pg.Client({
-    connectionString: url.href,
-    connectionTimeoutMillis: 10_000,
-    keepAlive: true,
-    fallback_application_name: 'muster/sql',
-    types: { getTypeParser: () => String },
-  });
+/** The states for a missing right, role or setting, or a value that this server does not take. */
+export const refusedSetting: RegExp = /^(42|22|55P02|0A000)/;
+
+export interface Session {
+  readonly client: Client;
+  /**
+   * With this setting, the server ends a statement whose client is gone. No other way works after the client was killed.
+   * Empty if the server refuses it, as on Windows.
+   */
+  readonly watchClient: readonly string[];
+  /** What the server has said of itself, such as `server_version`. */
+  readonly parameters: ReadonlyMap<string, string>;
+}
+
+export async function openSession(address: Address): Promise<Session> {
+  // Executors of other databases need not load TLS.
+  const { connectClient, loadClient, newClient } = await import('@muster/backends/postgres');
+  const config = { connectionTimeoutMillis: 10_000, keepAlive: true, fallback_application_name: 'muster/sql' };
+  const client = newClient(await loadClient('postgres adapter'), address, config);
+  const parameters = new Map<string, string>();
+  client.connection.on('parameterStatus', (said: { parameterName: string; parameterValue: string }) =>
+    parameters.set(said.parameterName, said.parameterValue),
+  );
+  client.on('error', () => undefined);
+  try {
+    await connectClient(client);
+    return { client, watchClient: await watchClientAt(client), parameters };
+  } catch (error) {
+    client.connection.stream.destroy();
+    const failure = failureOf(error, `${client.host}:${client.port}`);
+    // A wrong certificate or a missing password gets advice. Other errors keep their own code.
+    throw stateOf(error) === '' && !failure.retryable ? failure : error;
+  }
+}
+
+/** A reader sends its settings together with its query, which a refusal would fail. So each connection tries first. */
+async function watchClientAt(client: Client): Promise<string[]> {
+  try {
+    await client.query("SELECT set_config('client_connection_check_interval', '250', true)");
+    return ['client_connection_check_interval=250'];
+  } catch (error) {
+    if (refusedSetting.test(stateOf(error))) return [];
+    throw error;
+  }
+}
+
+export function connectionOf({ client, watchClient }: Session, access: Access, timeZone = 'server'): Connection {
   let isOpen = true;
   client.on('error', () => (isOpen = false));
-  await client.connect();
   const pipeline = new Pipeline(client);
   const zone = timeZone === 'server' ? [] : [`TimeZone=${client.escapeLiteral(timeZone)}`];
   const beginning = [
     access === 'read' ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : 'BEGIN',
-    ...[...settings, ...zone].map((setting) => `SET LOCAL ${setting}`),
+    ...[...watchClient, ...settings, ...zone].map((setting) => `SET LOCAL ${setting}`),
   ];
   const beginReading = beginning.map((text) => messagesOf(text));
   /** After an error, the server takes nothing but the end of the transaction. */

@@ -1,4 +1,4 @@
-// Encodes statements in PostgreSQL's extended query protocol. `pg` would write each message to the socket by itself.
+// Encodes messages of PostgreSQL's protocol, above all statements. `pg` would write each message to the socket by itself.
 
 export type Parameter = string | Buffer | null;
 
@@ -35,4 +35,15 @@ function bind(values: readonly Parameter[]): Buffer {
 export function messagesOf(text: string, values: readonly Parameter[] = []): Buffer {
   const parse = message('P', Buffer.from(`\0${text}\0`), integer(2, 0));
   return Buffer.concat([parse, bind(values), describe, execute]);
+}
+
+/** A statement in the simple protocol. */
+export function queryOf(text: string): Buffer {
+  return message('Q', Buffer.from(`${text}\0`));
+}
+
+/** How a server lets a client in: AuthenticationOk, a ParameterStatus for each parameter, and ReadyForQuery. */
+export function welcomeOf(parameters: ReadonlyMap<string, string>): Buffer {
+  const statuses = Array.from(parameters, ([name, value]) => message('S', Buffer.from(`${name}\0${value}\0`)));
+  return Buffer.concat([message('R', integer(4, 0)), ...statuses, message('Z', Buffer.from('I'))]);
 }

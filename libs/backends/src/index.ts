@@ -8,6 +8,8 @@ export type { BackendErrorCode } from './backend-error.ts';
 export { importPeer } from './import-peer.ts';
 export type { JetStreamOptions, NatsOptions } from './nats/options.ts';
 export { Outage } from './outage.ts';
+export { partsOf } from './postgres/address.ts';
+export { failureOf, stateOf } from './postgres/errors.ts';
 export { postgresRules } from './postgres/options.ts';
 export type { PostgresOptions } from './postgres/options.ts';
 export { isBrokenConnection, isFullDisk, reasonOf } from './reason.ts';

@@ -25,7 +25,9 @@ export async function sql<T extends object = Record<string, unknown>>(
 /** Creates an empty database, and returns its address. That is far cheaper than another server. */
 export async function newDatabase(server: { readonly url: string }): Promise<string> {
   const name = `test_${crypto.randomUUID().slice(0, 8)}`;
-  await sql(server, `create database ${name} strategy file_copy`);
+  // PostgreSQL 14 always copies files, and has no word for it.
+  const is14 = (await sql(server, "select where current_setting('server_version') like '14.%'")).length > 0;
+  await sql(server, `create database ${name} ${is14 ? '' : 'strategy file_copy'}`);
   return server.url.replace(/\w+$/, name);
 }
 
@@ -56,11 +58,13 @@ export async function startPostgres(settings: readonly string[] = [], replicaOf?
     rmSync(dir, { recursive: true, force: true });
     throw error;
   });
-  const rules = ['all postgres 127.0.0.1/32 trust', 'replication postgres 127.0.0.1/32 trust'];
-  writeFileSync(
-    join(data, 'pg_hba.conf'),
-    [...rules, 'all all 127.0.0.1/32 scram-sha-256'].map((rule) => `host ${rule}\n`).join(''),
-  );
+  const rules = [
+    'local all postgres trust',
+    'host all postgres 127.0.0.1/32 trust',
+    'host replication postgres 127.0.0.1/32 trust',
+    'host all all 127.0.0.1/32 scram-sha-256',
+  ];
+  writeFileSync(join(data, 'pg_hba.conf'), `${rules.join('\n')}\n`);
   const own = [`port=${port}`, 'listen_addresses=127.0.0.1', 'unix_socket_directories=', 'shared_buffers=32MB'];
   // By default, parts of its shared memory are files in /dev/shm that outlast a crash.
   const args = ['-D', data, ...[...own, 'dynamic_shared_memory_type=mmap', ...settings].flatMap((one) => ['-c', one])];

@@ -1,6 +1,6 @@
 import pg from 'pg';
 import { expect, it } from 'vitest';
-import { connectionStringOf } from './address.ts';
+import { connectionStringOf, partsOf } from './address.ts';
 import { postgresRules } from './options.ts';
 
 it.each([
@@ -10,10 +10,12 @@ it.each([
   ['postgres://me@db.test/shop?sslrootcert=system', { ssl: {} }],
   ['postgres://me:secret@/shop?host=/cloudsql/a:b:c', { host: '/cloudsql/a:b:c' }],
   ['socket://me:secret@/run/db?db=shop', { host: '/run/db' }],
+  ['postgres://me:a%2Fb@db.test/shop?options=-c a=b', { password: 'a/b' }],
   ['/run/db shop', { host: '/run/db' }],
 ])('The address %s is accepted, and pg can read it', (url, read) => {
   expect(postgresRules.url.holds(url)).toBe(true);
   expect(new pg.Client(connectionStringOf(url, false))).toMatchObject({ database: 'shop', ...read });
+  expect(partsOf(url).database).toBe('shop');
 });
 
 it('An address is refused if a part of its password would show in errors, or if it is for another server', () => {

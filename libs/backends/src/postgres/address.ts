@@ -1,11 +1,47 @@
+/** Reads the address of a PostgreSQL, in each form that `pg` takes. `client.ts` turns it into a connection. */
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
+
+export function isAddress(value: unknown): boolean {
+  // The directory of a unix socket, and perhaps a database.
+  if (typeof value === 'string' && /^\/[^@]+$/.test(value)) return true;
+  try {
+    const { protocol, username, password, pathname, hash } = parse(value as string);
+    // `pg` takes a % that begins no escape for itself.
+    if (!/ |%[\da-f]?[^\da-f]/i.test(value as string)) decodeURIComponent(username + password);
+    // After an unescaped / or #, a part of the password would be taken for the port or the database, and show in errors.
+    return (
+      /^(postgres(ql)?(\+\w+)?|pg|pgsql|postgis|tcp|socket):$/.test(protocol) && !pathname.includes('@') && hash === ''
+    );
+  } catch {
+    return false;
+  }
+}
+
+/** `server` only tells servers apart. `database` is empty if the address names none. */
+export function partsOf(url: string): { readonly server: string; readonly database: string } {
+  if (url.startsWith('/')) {
+    const [server = '', database = ''] = url.split(' ');
+    return { server, database };
+  }
+  const { protocol, host, pathname, searchParams } = parse(url);
+  if (protocol === 'socket:') return { server: pathname, database: searchParams.get('db') ?? '' };
+  return { server: searchParams.get('host') ?? host, database: decodeURI(pathname.slice(1)) };
+}
+
+/** The address of a unix socket has a user but no host. */
+function parse(url: string): URL {
+  return new URL(URL.canParse(url) ? url : url.replace('@/', '@socket/'));
+}
 
 /**
  * Converts an address to a connection string for `pg`. `hasTls`: the option `tls` is given, which `pg` would replace entirely
  * with the settings of the address.
  */
-export function connectionStringOf(url: string, hasTls: boolean): string {
+export function connectionStringOf(address: string, hasTls: boolean): string {
+  if (address.startsWith('/')) return address;
+  // Where `pg` finds a space, it also encodes most escapes a second time.
+  const url = address.replaceAll(' ', '%20');
   const at = url.indexOf('?');
   if (at < 0) return url;
   const query = new URLSearchParams(url.slice(at));

@@ -6,9 +6,9 @@
  */
 import { aText, checkOptions, onAbort, systemClock, warn, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
-import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
 import { timeoutOf } from '../timeout.ts';
+import { loadClient, type Library } from './client.ts';
 import { failureOf, isReadOnly, stateOf } from './errors.ts';
 import { PostgresListener } from './listener.ts';
 import type { PostgresOptions } from './options.ts';
@@ -86,7 +86,7 @@ export class PostgresConnection {
   #preparing: Promise<void> | undefined;
   #isClosed = false;
 
-  private constructor(options: PostgresOptions, user: PostgresUser, library: { readonly Client: never }) {
+  private constructor(options: PostgresOptions, user: PostgresUser, library: Library) {
     const { url, tls, schema = 'muster', connections = 4 } = options;
     const { kind, table, clock = systemClock, report = warn } = user;
     this.schema = `"${schema}"`;
@@ -106,7 +106,7 @@ export class PostgresConnection {
   static async open(options: PostgresOptions, user: PostgresUser): Promise<PostgresConnection> {
     const texts = { ca: aText, cert: aText, key: aText, servername: aText };
     checkOptions(options.tls ?? {}, texts, { of: 'tls', within: 'tls.' });
-    const connection = new PostgresConnection(options, user, (await loadClient(user.kind)) as never);
+    const connection = new PostgresConnection(options, user, await loadClient(user.kind));
     try {
       await connection.#prepare();
       await connection.#warnIfUnsafe();
@@ -279,9 +279,4 @@ function left(): BackendError {
 
 function closed(): BackendError {
   return new BackendError('refused', 'the connection to PostgreSQL was closed');
-}
-
-/** @throws like `importPeer` */
-export async function loadClient(user: string): Promise<unknown> {
-  return (await importPeer(user, 'pg', () => import('pg'))).default;
 }

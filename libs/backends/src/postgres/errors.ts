@@ -22,15 +22,31 @@ export function lacksRight(error: unknown): boolean {
   return stateOf(error) === '42501' || (error instanceof BackendError && lacksRight(error.cause));
 }
 
-/** By SQLSTATE. Anything else is `refused`. */
+/** Marks an error that has ended its connection. A pooler may give it any severity, and a server translates that word. */
+export function throwAsFatal(error: unknown): never {
+  throw stateOf(error) === '' ? error : Object.assign(error as Error, { severity: 'FATAL' });
+}
+
+/**
+ * Whether the server has failed at one statement, as with damaged data. Hosted poolers such as Supavisor use the same state for
+ * a restart or a full pool, but end the connection with it.
+ */
+export function isInternal(error: unknown): boolean {
+  return stateOf(error) === 'XX000' && (error as { severity: string }).severity !== 'FATAL';
+}
+
+/** By SQLSTATE and message. The first match counts, and anything else is `refused`. */
 const codes: readonly (readonly [RegExp, BackendErrorCode])[] = [
   [/^53100/, 'full'],
   [/^(28|42501)/, 'denied'],
-  // Connections, deadlocks, resources, locks, shutdowns and cancelled statements, the server's system.
-  [/^(08|40|53|55P03|57|58)/, 'unreachable'],
+  // A pooler has one state for all of its errors: PgBouncer 08P01, and hosted ones XX000.
+  [/^(08P01|XX000).*(authentication failed|no such (user|database))/, 'denied'],
+  [/^(08P01|XX000).*(database ".*" does not exist|unsupported startup parameter|SSL.* required)/, 'refused'],
+  // Connections, deadlocks, resources, locks, shutdowns and cancelled statements, the server's system, and poolers.
+  [/^(08|40|53|55P03|57|58|XX000)/, 'unreachable'],
 ];
 
-/** `place`: host and port, for the message. */
+/** Decides which errors pass, for logs, queues, connectors and shards. `place`: host and port, for the message. */
 export function failureOf(cause: unknown, place: string): BackendError {
   if (cause instanceof BackendError) return cause;
   const [state, reason] = [stateOf(cause), reasonOf(cause)];
@@ -38,10 +54,8 @@ export function failureOf(cause: unknown, place: string): BackendError {
     new BackendError(code, `PostgreSQL at ${place} ${text}`, { cause });
   if (isReadOnly(cause))
     return failure('unreachable', `is a replica or read-only, but the primary is needed: ${reason}`);
-  // PgBouncer has one state for all of its errors.
-  if (state === '08P01' && /authentication failed|no such (user|database)/.test(reason))
-    return failure('denied', `says: ${reason}`);
-  if (state !== '') return failure(codes.find(([states]) => states.test(state))?.[1] ?? 'refused', `says: ${reason}`);
+  const [, code = 'refused'] = codes.find(([pattern]) => pattern.test(`${state} ${reason}`)) ?? [];
+  if (state !== '') return failure(isInternal(cause) ? 'refused' : code, `says: ${reason}`);
   if (/password must be a/.test(reason)) return failure('denied', 'demands a password: give it in url or PGPASSWORD');
   const mistake = /does not support SSL/.test(reason)
     ? 'it has no TLS: leave out tls and sslmode'

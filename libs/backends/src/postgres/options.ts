@@ -1,4 +1,5 @@
 import { anInteger, isObject, type Rules } from '@muster/base';
+import { isAddress } from './address.ts';
 
 /** How to reach PostgreSQL, directly or through a pooler. Connectors and logs take these options. */
 export interface PostgresOptions {
@@ -27,20 +28,3 @@ export const postgresRules: Rules<PostgresOptions> = {
   connections: anInteger(1),
   timeout: { ...anInteger(1), is: 'a whole number of milliseconds above 0' },
 };
-
-function isAddress(value: unknown): boolean {
-  // The directory of a unix socket, and perhaps a database.
-  if (typeof value === 'string' && /^\/[^@]+$/.test(value)) return true;
-  try {
-    // The address of a unix socket has a user but no host.
-    const { protocol, username, password, pathname, hash } = new URL((value as string).replace('@/', '@socket/'));
-    // `pg` takes a % that begins no escape for itself.
-    if (!/ |%[\da-f]?[^\da-f]/i.test(value as string)) decodeURIComponent(username + password);
-    // After an unescaped / or #, a part of the password would be taken for the port or the database, and show in errors.
-    return (
-      /^(postgres(ql)?(\+\w+)?|pg|pgsql|postgis|tcp|socket):$/.test(protocol) && !pathname.includes('@') && hash === ''
-    );
-  } catch {
-    return false;
-  }
-}

@@ -3,17 +3,15 @@
  * statement on the server.
  */
 import { Socket } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
 import { onAbort, systemEntropy, untraced } from '@muster/base';
-import type { Client, ClientConfig, QueryArrayResult } from 'pg';
+import type { Client, QueryArrayResult } from 'pg';
 import { BackendError } from '../backend-error.ts';
-import { connectionStringOf } from './address.ts';
-import { failureOf } from './errors.ts';
-import type { PostgresOptions } from './options.ts';
+import { connectClient, newClient, type Address, type Library } from './client.ts';
+import { failureOf, isInternal, throwAsFatal } from './errors.ts';
 import type { Request, Row } from './sql.ts';
 
-interface SocketOptions extends Pick<PostgresOptions, 'url' | 'tls'> {
-  readonly library: { readonly Client: new (config: ClientConfig) => object };
+interface SocketOptions extends Address {
+  readonly library: Library;
   readonly timeout: number;
   /** A request has had no answer for the timeout. */
   readonly silent: (error: BackendError) => void;
@@ -21,7 +19,6 @@ interface SocketOptions extends Pick<PostgresOptions, 'url' | 'tls'> {
 
 /** Milliseconds after which an unused connection is closed, before a firewall forgets it. */
 const idleMs = 30_000;
-const asText = { getTypeParser: () => (value: string) => value };
 
 /** One connection, for one request at a time. Only a request keeps the process alive. */
 export class PostgresSocket {
@@ -37,21 +34,8 @@ export class PostgresSocket {
   #running: { readonly request: Request; readonly fail: (error: unknown) => void; forget?: () => void } | undefined;
 
   constructor(options: SocketOptions) {
-    const { library, url, tls } = options;
     this.#options = options;
-    this.#client = new library.Client({
-      connectionString: connectionStringOf(url, tls !== undefined),
-      ...(/[?&]channel_binding=(require|prefer)/.test(url) && { enableChannelBinding: true }),
-      ...(tls && {
-        ssl: {
-          ...tls,
-          checkServerIdentity: (_, cert) => checkServerIdentity(tls.servername ?? this.#client.host, cert),
-        },
-      }),
-      fallback_application_name: 'muster',
-      stream: () => this.#socket,
-      types: asText,
-    }) as Client;
+    this.#client = newClient(options.library, options, { stream: () => this.#socket });
     this.#place = `${this.#client.host}:${this.#client.port}`;
     this.#client.on('error', () => this.close());
     this.#client.on('notice', ({ routine }) => {
@@ -116,7 +100,7 @@ export class PostgresSocket {
       const late = (): void => this.#onTimeout();
       if (!this.#holdsProcess) this.#socket.unref();
       this.#socket.setTimeout(timeout).on('timeout', late);
-      await this.#client.connect();
+      await connectClient(this.#client);
       this.#socket.setTimeout(0).off('timeout', late);
       this.#stream.on('timeout', late);
       this.#isConnected = true;
@@ -124,12 +108,15 @@ export class PostgresSocket {
     // Bytes in either direction begin the time anew.
     this.#stream.setTimeout(timeout);
     if (this.#holdsProcess) this.#stream.ref();
-    const results: QueryArrayResult | QueryArrayResult[] = await this.#client.query({
-      text: this.#mark + text,
-      values: [...(values ?? [])],
-      rowMode: 'array',
-    });
-    return [results].flat().at(-1)?.rows ?? [];
+    try {
+      const query = { text: this.#mark + text, values: [...(values ?? [])], rowMode: 'array' as const };
+      const results: QueryArrayResult | QueryArrayResult[] = await this.#client.query(query);
+      return [results].flat().at(-1)?.rows ?? [];
+    } catch (error) {
+      // An empty statement shows whether the error has ended the connection.
+      if (isInternal(error)) await this.#client.query('').catch(() => throwAsFatal(error));
+      throw error;
+    }
   }
 
   #onTimeout(): void {

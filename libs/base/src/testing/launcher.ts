@@ -176,13 +176,14 @@ export async function poll<T>(
 }
 
 /**
- * Finds a program of PostgreSQL. Debian keeps them off the path, in a folder for each version, and PgBouncer off the
+ * Finds a program of PostgreSQL, first on the path. Debian keeps them off the path, in a folder for each version, and PgBouncer off the
  * path of ordinary users.
  */
 export function postgresProgram(command: string): string {
   const versions = '/usr/lib/postgresql';
   const newest = existsSync(versions) ? Math.max(...readdirSync(versions).map(Number)) : undefined;
-  return [`${versions}/${newest}/bin/${command}`, `/usr/sbin/${command}`].find((path) => existsSync(path)) ?? command;
+  const folders = [...(process.env['PATH'] ?? '').split(':'), `${versions}/${newest}/bin`, '/usr/sbin'];
+  return folders.map((folder) => `${folder}/${command}`).find((path) => existsSync(path)) ?? command;
 }
 
 /**

@@ -1,20 +1,9 @@
 // Gives a chaos sweep temporary schemas in the user's PostgreSQL, and proxies that can cut a service off from it.
-import { loadClient } from '@muster/backends/postgres';
+import { connectClient, loadClient, newClient } from '@muster/backends/postgres';
 import { messageOf } from '@muster/base';
 import { randomBytes } from 'node:crypto';
 import { ChaosError } from '../chaos-error.ts';
 import { Proxy } from '../proxy/proxy.ts';
-
-/** The part of `pg` that is needed here. */
-interface Client {
-  readonly host: string;
-  readonly port: number;
-  readonly ssl: unknown;
-  on(event: 'error', listener: () => void): void;
-  connect(): Promise<void>;
-  query(text: string): Promise<{ rows: { name: string }[] }>;
-  end(): Promise<void>;
-}
 
 /** The schemas of a sweep in the PostgreSQL that it was given. Each copy of the service reaches them through a proxy of its own. */
 export class ScratchDatabase {
@@ -56,13 +45,13 @@ export class ScratchDatabase {
   }
 
   /** Removes the schemas. Nodes make them again. */
-  async empty(): Promise<Client> {
+  async empty(): Promise<{ readonly host: string; readonly port: number; readonly ssl: unknown }> {
     for (const proxy of this.proxies) proxy.cut();
-    const pg = (await loadClient('option database')) as { Client: new (options: object) => Client };
-    const client = new pg.Client({ connectionString: this.#url, connectionTimeoutMillis: 10_000 });
+    const library = await loadClient('option database');
+    const client = newClient(library, { url: this.#url }, { connectionTimeoutMillis: 10_000 });
     client.on('error', () => undefined);
     try {
-      await client.connect();
+      await connectClient(client);
       const { rows } = await client.query(`select nspname as name from pg_namespace where nspname ~ '^${this.prefix}'`);
       for (const { name } of rows) await client.query(`drop schema ${name} cascade`);
       return client;
