@@ -228,7 +228,7 @@ describe('An exchange among three nodes', () => {
     });
 
     it('explains a statement that it refuses', async () => {
-      const text = 'SELECT count(*), sum(xor(x.n, y.n)) FROM x JOIN y ON x.id + 1 = y.id + 1';
+      const text = 'SELECT count(*), sum(xor(x.n, y.n)) FROM x JOIN y ON x.id < y.id';
       const rows = shop.ask({ text }, { ...bounded, explain: true });
       await expect(rows.toArray()).rejects.toMatchObject({ detail: 'maxBytes' });
       expect(String(rows.plan)).toMatch(/not exchanged: no join.*declined partial aggregates: it joins sharded/s);
