@@ -183,18 +183,19 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     await work().finally(() => shop.one.run("SET TimeZone = 'UTC'"));
   };
 
-  it.runIf(kind === 'postgres')('groups by the days of a zone, unless DuckDB begins them at another time', () =>
-    inZone('Europe/Berlin', async () => {
-      const text = "SELECT paid::DATE, count(*) FROM orders WHERE created < TIMESTAMPTZ '2024-04-09 12:00Z' GROUP BY 1";
-      expect(await expectSameWithPlan(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
-      const night = "INSERT INTO orders (id, paid) VALUES (100, '2024-03-20 22:30Z'), (100, '2024-03-20 23:30Z')";
-      await shop.one.run(night);
-      await shop.write((at) => (at === shop.indexOf(100) ? night : 'SELECT 1'));
-      expect(
-        await expectSameWithPlan('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' }),
-      ).toContain('PostgreSQL begins a day at another time');
-    }),
-  );
+  if (kind === 'postgres')
+    it('groups by the days of a zone, unless DuckDB begins them at another time', () =>
+      inZone('Europe/Berlin', async () => {
+        const text =
+          "SELECT paid::DATE, count(*) FROM orders WHERE created < TIMESTAMPTZ '2024-04-09 12:00Z' GROUP BY 1";
+        expect(await expectSameWithPlan(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
+        const night = "INSERT INTO orders (id, paid) VALUES (100, '2024-03-20 22:30Z'), (100, '2024-03-20 23:30Z')";
+        await shop.one.run(night);
+        await shop.write((at) => (at === shop.indexOf(100) ? night : 'SELECT 1'));
+        expect(
+          await expectSameWithPlan('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' }),
+        ).toContain('PostgreSQL begins a day at another time');
+      }));
 
   it.each([
     ['UTC', 'tables'],

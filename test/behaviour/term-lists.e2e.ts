@@ -115,7 +115,8 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('$kind in $zone', ({ ki
     for (let round = 0; round < rounds(200, 60); round += 1) await compare(random.condition());
     // Chance alone might miss an entry.
     for (const { name, forms, values } of samples)
-      for (const form of forms) await compare(`${form.replaceAll('#', name)} >= ${random.pick(values)}`);
+      for (const form of forms)
+        for (const value of values.slice(0, 3)) await compare(`${form.replaceAll('#', name)} >= ${value}`);
     for (const unit of ['year', 'month', 'day', 'hour']) await compare(`${unit}(made) <> 3`);
     await compare("name LIKE 'a%' OR small IN (1, 2) OR NOT small < ratio AND small > 0 OR name IS NULL OR small <= 0");
     await compare("small = 1 OR small IS DISTINCT FROM 2 AND name IS NOT DISTINCT FROM 'ada'");
