@@ -1,6 +1,14 @@
 // Infers the type of a CSV or JSON column from its cells, in all files of a table.
 import type { ReaderOptions } from './file-options.ts';
-import { codePattern, missingPattern, notations, quantityPattern, type Spelling, spellings } from './file-spellings.ts';
+import {
+  codePattern,
+  missingPattern,
+  notations,
+  outlines,
+  quantityPattern,
+  type Spelling,
+  spellings,
+} from './file-spellings.ts';
 import type { Cells, Restriction, Variant } from './messages.ts';
 import { folded } from './tree.ts';
 
@@ -11,6 +19,9 @@ function matches(pattern: string, value: string): boolean {
   if (regex === undefined) compiled.set(pattern, (regex = new RegExp(`^(?:${pattern})$`, 'u')));
   return regex.test(value);
 }
+
+const isSpelledAs = ({ family, pattern }: Spelling, value: string): boolean =>
+  outlines[family].test(value) && matches(pattern, value);
 
 const named = (names: readonly string[]): Spelling[] => spellings.filter(({ name }) => names.includes(name));
 
@@ -27,19 +38,18 @@ const narrowest = (all: readonly Spelling[]): string[] =>
 const commonTo = (all: readonly (readonly string[])[]): string[] =>
   narrowest(spellings.filter((spelling) => all.every((fits) => fitsAll(spelling, fits))));
 
-/** Each pattern covers those that its spelling includes. As one pattern, they are too long for V8 to optimize. */
-const quantityPatterns = spellings
-  .filter((each) => each.family !== 'boolean' && !spellings.some(({ includes }) => includes.includes(each)))
-  .map(({ pattern }) => pattern)
-  .concat(quantityPattern);
+/** The spellings of numbers and times that no other includes. As one pattern, they are too long for V8 to optimize. */
+const widest = spellings.filter(
+  (each) => each.family !== 'boolean' && !spellings.some(({ includes }) => includes.includes(each)),
+);
 
 const isQuantity = (value: string): boolean =>
-  /[\d０-９]/.test(value) && quantityPatterns.some((pattern) => matches(pattern, value));
+  /[\d０-９]/.test(value) && (matches(quantityPattern, value) || widest.some((each) => isSpelledAs(each, value)));
 
 /** Whether it is spelled like a cell of this column of numbers or times. */
 export function isLikeCell(value: string, { fits = [] }: Cells): boolean {
   const family = named(fits)[0]?.family;
-  return spellings.some((each) => each.family === family && matches(each.pattern, value));
+  return spellings.some((each) => each.family === family && isSpelledAs(each, value));
 }
 
 /** Whether it names a column of numbers or times, and cannot be one of its cells. */
@@ -101,7 +111,7 @@ export function withValues(before: Cells, all: readonly string[], allowed: reado
   for (const spelling of allowed.filter((each) => !cells.fits || fitsAll(each, cells.fits)))
     if (
       spelling.includes.some((other) => fitting.includes(other)) ||
-      distinct.every((value) => matches(spelling.pattern, value))
+      distinct.every((value) => isSpelledAs(spelling, value))
     )
       fitting.push(spelling);
   const fits = narrowest(fitting);
@@ -119,7 +129,7 @@ export function withValues(before: Cells, all: readonly string[], allowed: reado
   // A few words that stand for missing numbers may fill most rows.
   const areFew = 2 * words.size < present.size;
   const missing = distinct.find((value) => !present.has(value));
-  const isSpelled = (value: string): boolean => allowed.some(({ pattern }) => matches(pattern, value));
+  const isSpelled = (value: string): boolean => allowed.some((spelling) => isSpelledAs(spelling, value));
   return {
     ...cells,
     fits,

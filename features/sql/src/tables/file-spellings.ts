@@ -273,6 +273,14 @@ export const spellings: readonly Spelling[] = linked([
 ]);
 
 // The build allows only ASCII in `String.raw`.
+/** Every cell of a family matches its outline. That spares most of the patterns, which take long to compile. */
+export const outlines: Readonly<Record<Spelling['family'], RegExp>> = {
+  boolean: /^[a-z]+$/i,
+  number: /^(?!.*\d-\d)[^a-df-z:/]*$|nan|inf/i,
+  date: /\d\D+\d+\D+\d|\d[ -][a-z]+[ -]\d|[a-z] \d+,? \d/i,
+  time: /\d:\d/,
+};
+
 const dashes = '–—';
 const degree = '°';
 const sign = '-−+';
