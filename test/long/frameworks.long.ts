@@ -1,22 +1,25 @@
 import { testFolder } from '@muster/rigs/cleanup';
 import { freePort } from '@muster/rigs/servers';
-import { type Child, childrenOf, isAlive, processesWith } from '@muster/testkit/chaos';
-import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { Child, childrenOf, isAlive, processesWith } from '@muster/testkit/chaos';
+import { execFile, spawn } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import sharp from 'sharp';
-import { expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { copyPackage } from '../../scripts/build/manifest.mjs';
-import { spawnNode } from '../harness/child.ts';
 import { lacksPhoto, realPhoto } from '../harness/photo.ts';
 import { forRegistry } from '../harness/registry.ts';
+import { skipsFor } from '../harness/skips.ts';
 import { until } from '../harness/wait.ts';
 
 interface Framework {
   readonly name: string;
+  /** With their versions. */
   readonly packages: readonly string[];
+  /** Whether it refuses the oldest Node that Muster runs on. */
+  readonly needsNewNode?: boolean;
   /** Its program, which has the commands `dev` and `build`. */
   readonly program: string;
   readonly hostFlag: string;
@@ -28,10 +31,18 @@ interface Framework {
   readonly output: string;
   /** In the output. */
   readonly server: string;
+  /** Whether the output imports packages of the project. */
+  readonly needsPackages?: boolean;
 }
 
+/** `.ci/run` installs the newest Node there. */
+const newNode = Number.parseInt(process.versions.node, 10) >= 24 ? process.execPath : '/opt/muster-node-26/bin/node';
+const lacksNewNode = (): boolean => skipsFor(!existsSync(newNode) && 'The newest frameworks need Node 24 or newer.');
+
+const html = '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>';
+
 const svelteKit: Framework = {
-  name: 'SvelteKit',
+  name: 'SvelteKit 2',
   packages: [
     '@sveltejs/kit@2.70.4',
     '@sveltejs/adapter-node@5.5.8',
@@ -52,7 +63,7 @@ const svelteKit: Framework = {
       import adapter from '@sveltejs/adapter-node';
       export default { kit: { adapter: adapter() } };`,
     'tsconfig.json': '{ "extends": "./.svelte-kit/tsconfig.json" }',
-    'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
+    'src/app.html': html,
     'src/routes/api/thumbnail/+server.ts': "export { thumbnail as GET } from '$lib/server/cluster';",
     'src/routes/api/built/+server.ts': `
       export { built as GET } from '$lib/server/cluster';
@@ -60,6 +71,87 @@ const svelteKit: Framework = {
   },
   output: 'build',
   server: 'index.js',
+};
+
+const svelteKit3: Framework = {
+  ...svelteKit,
+  name: 'SvelteKit',
+  needsNewNode: true,
+  packages: ['@sveltejs/kit@3.7.1', '@sveltejs/adapter-node@6.0.7', ...svelteKit.packages.slice(2)],
+  alias: '#lib/server',
+  files: {
+    'package.json':
+      '{ "name": "service", "private": true, "type": "module", "imports": { "#lib/*": "./src/lib/*.ts" } }',
+    'vite.config.ts': `
+      import adapter from '@sveltejs/adapter-node';
+      import { sveltekit } from '@sveltejs/kit/vite';
+      import { muster } from 'muster/vite';
+      export default { plugins: [sveltekit({ adapter: adapter() }), muster()] };`,
+    'src/app.html': html,
+    'src/routes/api/thumbnail/+server.ts': "export { thumbnail as GET } from '#lib/server/cluster';",
+    'src/routes/api/built/+server.ts': `
+      export { built as GET } from '#lib/server/cluster';
+      export const prerender = true;`,
+  },
+};
+
+const astro: Framework = {
+  name: 'Astro',
+  needsNewNode: true,
+  packages: ['astro@7.5.8', '@astrojs/node@11.2.3'],
+  program: 'astro',
+  hostFlag: '--host',
+  sources: 'src/lib',
+  alias: '@/lib',
+  files: {
+    'astro.config.mjs': `
+      import node from '@astrojs/node';
+      import { muster } from 'muster/vite';
+      export default { output: 'server', adapter: node({ mode: 'standalone' }), vite: { plugins: [muster()] } };`,
+    'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./src/*"] } } }',
+    'src/pages/api/thumbnail.ts': "export { thumbnail as GET } from '@/lib/cluster';",
+    'src/pages/api/built.ts': `
+      export { built as GET } from '@/lib/cluster';
+      export const prerender = true;`,
+  },
+  output: 'dist',
+  server: 'server/entry.mjs',
+  needsPackages: true,
+};
+
+const nitroRoutes = {
+  'server/api/thumbnail.ts': "export { thumbnail as default } from '../cluster';",
+  'server/api/built.ts': "export { built as default } from '../cluster';",
+};
+
+const nitro: Framework = {
+  name: 'Nitro',
+  needsNewNode: true,
+  packages: ['nitro@3.0.26123000', 'vite@8.4.6'],
+  program: 'nitro',
+  hostFlag: '--host',
+  sources: 'server',
+  alias: '.',
+  files: {
+    ...nitroRoutes,
+    'nitro.config.ts': `
+      export default { serverDir: 'server', modules: ['muster/nitro'], prerender: { routes: ['/api/built'] } };`,
+  },
+  output: '.output',
+  server: 'server/index.mjs',
+};
+
+const nitroOnVite: Framework = {
+  ...nitro,
+  name: 'Nitro on Vite',
+  program: 'vite',
+  files: {
+    ...nitroRoutes,
+    'vite.config.ts': `
+      import { muster } from 'muster/vite';
+      import { nitro } from 'nitro/vite';
+      export default { plugins: [nitro({ serverDir: 'server', prerender: { routes: ['/api/built'] } }), muster()] };`,
+  },
 };
 
 const nuxt: Framework = {
@@ -86,7 +178,14 @@ const nuxt: Framework = {
 
 const next: Framework = {
   name: 'Next.js',
-  packages: ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', '@types/node@20.19.43', '@types/react@19.3.4'],
+  packages: [
+    'next@16.5.3',
+    'react@19.3.1',
+    'react-dom@19.3.1',
+    '@types/node@20.19.43',
+    '@types/react@19.3.4',
+    'typescript@5.9.3',
+  ],
   program: 'next',
   hostFlag: '--hostname',
   sources: 'lib',
@@ -110,6 +209,14 @@ const next: Framework = {
   output: '.next/standalone',
   server: 'server.js',
 };
+
+/** The releases that npm installs today. They may need the newest Node. */
+function newest(framework: Framework): Framework {
+  const packages = framework.packages.map((name) =>
+    name.startsWith('typescript@') ? name : `${name.slice(0, name.lastIndexOf('@'))}@latest`,
+  );
+  return { ...framework, name: `The newest ${framework.name}`, packages, needsNewNode: true };
+}
 
 /** Node cannot run an `enum` by itself. */
 const jobs = (alias: string): string => `
@@ -142,18 +249,21 @@ class App {
   readonly project = join(this.dir, 'project');
   readonly temporary = join(this.dir, 'tmp');
   readonly #framework: Framework;
+  readonly #node: string;
   readonly #env = {
-    PATH: process.env['PATH'],
     HOME: this.dir,
     TMPDIR: this.temporary,
     NEXT_TELEMETRY_DISABLED: '1',
     NUXT_TELEMETRY_DISABLED: '1',
+    ASTRO_TELEMETRY_DISABLED: '1',
+    ASTRO_DISABLE_UPDATE_CHECK: 'true',
     // Frameworks ask the registry for newer versions of themselves, and tests talk to this machine only.
     npm_config_registry: 'http://127.0.0.1:9',
   };
 
   constructor(framework: Framework) {
     this.#framework = framework;
+    this.#node = framework.needsNewNode ? newNode : process.execPath;
     mkdirSync(this.temporary);
     const manifest = '{ "name": "service", "private": true, "type": "module" }';
     for (const [file, text] of Object.entries({ 'package.json': manifest, ...framework.files }))
@@ -166,6 +276,15 @@ class App {
 
   get processes(): ReturnType<typeof processesWith> {
     return processesWith(`TMPDIR=${this.temporary}`);
+  }
+
+  get #path(): string {
+    return `${dirname(this.#node)}${delimiter}${process.env['PATH']}`;
+  }
+
+  #spawn(words: readonly string[], cwd: string, more: NodeJS.ProcessEnv = {}): Child {
+    const env = { ...this.#env, ...more, PATH: this.#path };
+    return new Child(spawn(this.#node, words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] }));
   }
 
   #write(file: string, text: string): void {
@@ -181,22 +300,22 @@ class App {
     const npm = (...words: string[]): Promise<{ stdout: string }> =>
       promisify(execFile)('npm', [...words, '--ignore-scripts', '--no-audit', '--no-fund'], {
         cwd: this.project,
-        env: { ...process.env, ...forRegistry },
+        env: { ...process.env, ...forRegistry, PATH: this.#path },
       });
     const folder = join(this.dir, 'package');
     copyPackage(folder);
     const { stdout } = await npm('pack', '--silent', '--pack-destination', this.dir, folder);
     await npm('install', join(this.dir, stdout.trim()), 'sharp@0.35.6', 'lmdb@3.5.9');
-    await npm('install', '--save-dev', 'esbuild@0.28.2', 'typescript@5.9.3', ...this.#framework.packages);
+    await npm('install', '--save-dev', 'esbuild@0.28.2', ...this.#framework.packages);
   }
 
   run(...words: string[]): Child {
-    return spawnNode([`node_modules/.bin/${this.#framework.program}`, ...words], { cwd: this.project, env: this.#env });
+    return this.#spawn([`node_modules/.bin/${this.#framework.program}`, ...words], this.project);
   }
 
   serve(output: string, port: number): Child {
-    const env = { ...this.#env, PORT: String(port), HOST: '127.0.0.1', HOSTNAME: '127.0.0.1' };
-    return spawnNode([this.#framework.server], { cwd: output, env });
+    const env = { PORT: String(port), HOST: '127.0.0.1', HOSTNAME: '127.0.0.1' };
+    return this.#spawn([this.#framework.server], output, env);
   }
 
   async killAll(): Promise<void> {
@@ -256,21 +375,26 @@ async function serveAndKill(app: App, output: string): Promise<void> {
   await until('no process is left', () => app.processes.length === 0 && !children.some(({ pid }) => isAlive(pid)));
 }
 
-it.skipIf(lacksPhoto()).each([svelteKit, nuxt, next])(
-  '$name reloads a saved job, and builds an output that makes thumbnails by itself and leaves no process',
-  async (framework) => {
-    const app = new App(framework);
-    await app.install();
-    await develop(app, framework);
-    await build(app);
+const current = [svelteKit3, astro, nitro, nitroOnVite, nuxt, next];
 
-    const output = join(app.project, framework.output);
-    const copy = join(app.dir, 'copy');
-    cpSync(output, copy, { recursive: true, verbatimSymlinks: true });
-    await serveAndKill(app, output);
-    expect(readdirSync(join(app.project, '.muster/state'))).toContain('n1');
+describe.each([svelteKit, ...current, ...current.map(newest)])('$name', (framework) => {
+  it.skipIf(lacksPhoto() || (framework.needsNewNode && lacksNewNode()))(
+    'reloads a saved job, and builds an output that makes thumbnails by itself and leaves no process',
+    async () => {
+      const app = new App(framework);
+      await app.install();
+      await develop(app, framework);
+      await build(app);
 
-    rmSync(app.project, { recursive: true });
-    await serveAndKill(app, copy);
-  },
-);
+      const output = join(app.project, framework.output);
+      const copy = join(app.dir, 'copy');
+      cpSync(output, copy, { recursive: true, verbatimSymlinks: true });
+      await serveAndKill(app, output);
+      expect(readdirSync(join(app.project, '.muster/state'))).toContain('n1');
+
+      if (framework.needsPackages) renameSync(join(app.project, 'node_modules'), join(app.dir, 'node_modules'));
+      rmSync(app.project, { recursive: true });
+      await serveAndKill(app, copy);
+    },
+  );
+});

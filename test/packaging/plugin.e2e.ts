@@ -1,5 +1,15 @@
 // The core of the plugins, under the workspace's Vite. test/long/frameworks.long.ts has the real frameworks.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
@@ -40,6 +50,11 @@ function appWith(files: Readonly<Record<string, string>>): string {
   return app;
 }
 
+function linkLmdb(app: string): void {
+  mkdirSync(join(app, 'node_modules'));
+  symlinkSync(join(root, 'node_modules/lmdb'), join(app, 'node_modules/lmdb'));
+}
+
 const run = (file: string, folder: string): Promise<string> => outputOf(process.execPath, [file], folder);
 
 /** Runs a program beside a development server. `load()` loads cluster.ts anew. */
@@ -62,7 +77,30 @@ function develop(program: string, files: Readonly<Record<string, string>> = {}):
   return run('main.js', appWith({ ...files, 'main.js': main }));
 }
 
+/** A job that writes beside the sources, and reads a file there. */
+const withReports = {
+  'reports/old.txt': '',
+  'jobs.ts': "export * from './lib/reports';",
+  'lib/reports.ts': `
+    import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+    import { dirname, join } from 'node:path';
+    import { fileURLToPath } from 'node:url';
+    const here = dirname(fileURLToPath(import.meta.url));
+    export async function save(name: string) {
+      mkdirSync(new URL('../reports/', import.meta.url), { recursive: true });
+      writeFileSync(join(import.meta.dirname, '..', 'reports', name), '');
+      return readFileSync(join(here, 'word.txt'), 'utf8');
+    }`,
+};
+
 describe('Under the development server', () => {
+  it("a job writes into the project's own folders", async () => {
+    const program = `
+      await (await load()).jobs.save('may.txt');
+      console.log(...(await import('node:fs')).readdirSync('reports').sort());`;
+    expect(await develop(program, withReports)).toBe('may.txt old.txt\n');
+  });
+
   it('a saved import of a job is reloaded, and the old job runs while the new one does not compile', async () => {
     const said = await develop(`
       const warnings = [];
@@ -107,6 +145,17 @@ describe('Under the development server', () => {
       console.log(await (await load()).jobs.greet());`;
     const word = "import { env } from '$env/dynamic/private'; export const word = env.WORD;";
     expect(await develop(program, { '.env': 'WORD=Hello', 'lib/word.ts': word })).toBe('Hello\nGoodbye\n');
+  });
+
+  it("jobs get the variables that SvelteKit's src/env.ts declares, as its schemas convert them", async () => {
+    const files = {
+      '.env': 'LIMIT=41',
+      'src/env.ts': `
+        import { defineEnvVars } from '@sveltejs/kit/env';
+        export const variables = defineEnvVars({ LIMIT: { schema: Number }, UNUSED: {} });`,
+      'lib/word.ts': "import { LIMIT } from '$app/env/private'; export const word = LIMIT + 1;",
+    };
+    expect(await develop('console.log(await (await load()).jobs.greet());', files)).toBe('42\n');
   });
 
   it('a start says which alias is unknown, and waits for the correction', async () => {
@@ -175,6 +224,75 @@ describe('A build', () => {
     expect(await run('main.mjs', output)).toBe('Hello 1 2 3 4 Named\n');
   });
 
+  it("makes a server whose jobs use the project's files where it is there, and else the single files that they name", async () => {
+    const main = "console.log(await (await import('./service.js')).cluster.jobs.save('may.txt'));";
+    const built = appWith({ ...withReports, 'build.js': building(), 'service.ts': "export * from './cluster';" });
+    expect(await run('build.js', built)).toBe('');
+    writeFileSync(join(built, 'dist/main.mjs'), main);
+    const app = `${built}-moved`;
+    renameSync(built, app);
+    writeFileSync(join(app, 'lib/word.txt'), 'Edited');
+    expect(await run('dist/main.mjs', app)).toBe('Edited\n');
+    expect(readdirSync(join(app, 'reports')).toSorted()).toEqual(['may.txt', 'old.txt']);
+
+    // As in an image that has only package.json and the output.
+    for (const path of ['jobs.ts', 'lib', 'reports']) rmSync(join(app, path), { recursive: true });
+    expect(await run('dist/main.mjs', app)).toBe('Hello\n');
+    expect(readdirSync(join(app, 'reports'))).toEqual(['may.txt']);
+    expect(readdirSync(join(app, 'dist/muster-jobs/project'))).toEqual(['lib']);
+  });
+
+  it('touches no state, however late a framework prerenders, and a server that it starts afterwards is real', async () => {
+    const app = appWith({
+      'jobs.js': `
+        import { queue } from 'muster/queue';
+        export const work = queue();`,
+      'service.ts': `
+        import { Cluster } from 'muster';
+        const cluster = await Cluster.start(new URL('./jobs.js', import.meta.url), { dataDir: 'state' });
+        console.log(await cluster.queue('work').stats().then(() => 'real', ({ message }) => message.slice(0, 14)));
+        await cluster.close();`,
+      'unseen.js': `
+        import { Cluster } from 'muster';
+        const options = { dataDir: 'state', spares: 0 };
+        for (const cluster of [await Cluster.start('jobs.js', options), await Cluster.local({ ...options, jobs: 'jobs.js', nodes: 1 })]) {
+          console.log(await cluster.queue('work').stats().then(() => 'real', ({ message }) => message.slice(0, 14)));
+          await cluster.close();
+        }`,
+      'build.js': `
+        import { execFileSync } from 'node:child_process';
+        import { existsSync } from 'node:fs';
+        import { createBuilder } from 'vite';
+        const run = (file) => void execFileSync(process.execPath, [file], { stdio: 'inherit' });
+        const late = { name: 'late', enforce: 'post', buildApp: { order: 'post', handler: async () => run('unseen.js') } };
+        const builder = await createBuilder({
+          plugins: [late],
+          environments: { pages: { build: { rollupOptions: { input: 'service.ts', output: { entryFileNames: 'service.js' } } } } },
+          builder: { buildApp: ({ build, environments }) => build(environments.pages) },
+        });
+        await builder.buildApp();
+        await import('./dist/service.js');
+        console.log(existsSync('state'));
+        run('dist/service.js');`,
+    });
+    linkLmdb(app);
+    expect(await run('build.js', app)).toBe(`${'During a build\n'.repeat(3)}false\nreal\n`);
+  });
+
+  it('makes each entry that would load a cluster on demand load it at its start, and no other', async () => {
+    const app = appWith({
+      'cluster.ts': `${common['cluster.ts']} console.log(await cluster.jobs.greet());`,
+      'route.ts': "export const page = () => import('./cluster');",
+      'server.ts': "export const route = () => import('./route');",
+      'migrate.ts': "console.log('migrated');",
+      'build.js': `
+        import { build } from 'vite';
+        await build({ build: { ssr: true, rollupOptions: { input: ['server.ts', 'migrate.ts'] } } });`,
+    });
+    expect(await run('build.js', app)).toBe('');
+    expect([await run('dist/server.js', app), await run('dist/migrate.js', app)]).toEqual(['Hello\n', 'migrated\n']);
+  });
+
   it('starts the cluster at its first call, runs no queued job, refuses to read state, and ends', async () => {
     const during = `
       const { cluster, work } = service;
@@ -215,7 +333,7 @@ describe('A build', () => {
   });
 
   it('makes a server that runs the jobs queued before that build without a request, and exits if its cluster cannot start', async () => {
-    // As much of SvelteKit as the plugin sees: an adapter that clears its folder, and entries that load a route on demand.
+    // As much of SvelteKit as the plugin sees: an adapter that writes assets into its folder, and entries that load a route on demand.
     const app = appWith({
       ...withQueue,
       'package.json': '{ "name": "app", "type": "module", "dependencies": { "muster": "*" } }',
@@ -223,13 +341,13 @@ describe('A build', () => {
       'handler.ts': 'export const handler = () => {};',
       'build.js': `
         import { build } from 'vite';
-        const adapter = { name: '@sveltejs/adapter-node', adapt: async (builder) => builder.rimraf('build') };
-        const plugins = [{ name: 'kit', api: { options: { kit: { adapter } } } }];
-        await build({ plugins, build: { ssr: true, outDir: 'build', rollupOptions: { input: ['index.ts', 'handler.ts'] } } });
-        await adapter.adapt({ rimraf() {} });`,
+        const adapter = { name: '@sveltejs/adapter-node', adapt: async (builder) => builder.writeClient('site/client/shop') };
+        const plugins = [{ name: 'kit', api: { options: { adapter, files: {}, paths: { base: '/shop' } } } }];
+        await build({ plugins, build: { ssr: true, outDir: 'site', rollupOptions: { input: ['index.ts', 'handler.ts'] } } });
+        await adapter.adapt({ writeClient() {} });`,
       'add.js': `
         globalThis.options = { dataDir: 'state' };
-        const { cluster } = await (await import('./build/index.js')).route();
+        const { cluster } = await (await import('./site/index.js')).route();
         await cluster.queue('work').jobs.finish.add();
         await cluster.close();`,
       'serve.js': `
@@ -237,17 +355,16 @@ describe('A build', () => {
         import { setTimeout as sleep } from 'node:timers/promises';
         globalThis.options = { dataDir: 'state' };
         writeFileSync('deployed', '');
-        const { route } = await import('./build/index.js');
+        const { route } = await import('./site/index.js');
         for (let looks = 0; looks < 600 && !existsSync('finished'); looks++) await sleep(50);
         console.log(existsSync('finished'));
         await (await route()).cluster.shutdown();`,
       'fail.js': `
         globalThis.options = { dataDir: 1 };
         process.on('unhandledRejection', () => {}).on('exit', (code) => console.log('exit', code));
-        await import('./build/handler.js');`,
+        await import('./site/handler.js');`,
     });
-    mkdirSync(join(app, 'node_modules'));
-    symlinkSync(join(root, 'node_modules/lmdb'), join(app, 'node_modules/lmdb'));
+    linkLmdb(app);
     expect(await run('build.js', app)).toBe('');
     expect(await run('add.js', app)).toBe('');
     expect(await run('build.js', app)).toBe('');

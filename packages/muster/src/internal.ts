@@ -1,9 +1,11 @@
 // Internal exports for the packages in `tools`. Users do not get these names.
 export { announcementFile, shardsFile } from './managed/announcement.ts';
 export type { Announcement } from './managed/announcement.ts';
+export { beginBuild, forgetBuild, isBuilderCode } from './managed/building.ts';
 export { ClusterDirectory } from './managed/directory.ts';
 export { InProcessNodes } from './managed/in-process.ts';
 export type { NodeSettings } from './managed/in-process.ts';
+export { moduleOf } from './managed/jobs-module.ts';
 export { keptDirectory, neededNodes, nodesIn, sharedSnapshots } from './managed/kept-directory.ts';
 export { Lifecycle } from './managed/lifecycle.ts';
 export { nodeLog } from './managed/log.ts';
@@ -15,8 +17,10 @@ export { savesOf } from './managed/sources.ts';
 export { bundle } from './start/bundle.ts';
 export { copyPackages, findPackage, manifestOf } from './start/packages.ts';
 export type { Packages } from './start/packages.ts';
-export { aliasesOf, buildVariable, digest, jobsFolder, markCalls, nameOf, plansIn } from './start/plan.ts';
+export { aliasesOf, jobsFolder, markOf, nameOf, planPrefix, plansIn } from './start/plan.ts';
 export type { Plan, Project } from './start/plan.ts';
+export { byPosition, SourceFile } from './start/source-file.ts';
+export type { Syntax } from '@muster/workflow/syntax';
 
 export { newCluster } from './cluster/open.ts';
 export { Agent } from './node/agent.ts';

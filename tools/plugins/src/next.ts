@@ -1,11 +1,11 @@
-/* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such, and acts at its end */
+/* oxlint-disable no-restricted-globals -- this shell reads the mode of Next.js, and acts at the end of a build */
 // `muster/next`: the plugin that builds jobs modules with a Next.js project, and ships them with its output.
-import { orUndefined, warn } from '@muster/base';
+import { warn } from '@muster/base';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
-import { basename, join, relative, sep } from 'node:path';
+import { basename, join, parse, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Plan } from 'muster/internal';
-import { buildVariable, jobsFolder, nameOf } from 'muster/internal';
+import { beginBuild, jobsFolder, SourceFile } from 'muster/internal';
 import { shipJobs, shipMuster } from './ship.ts';
 
 interface Build {
@@ -38,7 +38,8 @@ export function withMuster<Config extends object>(config: Config): Config {
   const { distDir = '.next', output, serverExternalPackages = [], turbopack, webpack, compiler }: NextConfig = config;
   const folder = join(distDir, jobsFolder);
   const loader = fileURLToPath(new URL('./next-loader.js', import.meta.url));
-  const loaders = [{ loader, options: { folder, isDevelopment: process.env['NODE_ENV'] === 'development' } }];
+  const isDevelopment = process.env['NODE_ENV'] === 'development';
+  const loaders = [{ loader, options: { folder, copy: join(distDir, 'standalone'), isDevelopment } }];
   const condition = { all: [{ not: 'foreign' }, { not: 'browser' }, { content: /\bCluster\b/ }] };
   const added: NextConfig = {
     serverExternalPackages: [...serverExternalPackages, 'muster'],
@@ -51,9 +52,10 @@ export function withMuster<Config extends object>(config: Config): Config {
       ...compiler,
       async runAfterProductionCompile(build) {
         await compiler?.runAfterProductionCompile?.(build);
-        process.env[buildVariable] = '1';
+        beginBuild();
         const starts = await shipJobs(join(build.distDir, 'server'), build.distDir);
-        for (const advice of new Set(starts.flatMap(({ plan }) => startAdvice(build, plan) ?? []))) warn(advice);
+        const waiting = starts.filter(({ runsByItself }) => runsByItself);
+        for (const advice of new Set(waiting.flatMap(({ plan }) => startAdvice(build, plan) ?? []))) warn(advice);
         // Next.js writes that folder last, and has no hook after it.
         if (starts.length > 0 && output === 'standalone')
           process.once('exit', (code) => code || completeStandalone(build, folder));
@@ -64,22 +66,25 @@ export function withMuster<Config extends object>(config: Config): Config {
 }
 
 /**
- * Returns a warning if jobs run by themselves (queues, reminders) but `instrumentation.ts` does not import the module
- * that starts the cluster. Next.js loads only that file at its start.
+ * Returns a warning if `instrumentation.ts` does not import the module that starts the cluster. Next.js loads only that
+ * file at its start.
  */
-function startAdvice({ projectDir, distDir }: Build, plan: Plan): string | undefined {
-  const jobs = readFileSync(join(distDir, jobsFolder, `${nameOf(plan)}.mjs`), 'utf8');
-  if (!/"muster\/queue"|\.remind\b/.test(jobs)) return undefined;
+function startAdvice({ projectDir }: Build, plan: Plan): string | undefined {
   const isInSrc = ['src/app', 'src/pages'].some((routes) => existsSync(join(projectDir, routes)));
   const folder = join(projectDir, isInSrc ? 'src' : '');
   const file = join(folder, 'instrumentation');
-  const code = ['ts', 'js'].map((ending) => orUndefined(() => readFileSync(`${file}.${ending}`, 'utf8'))).join('');
   const module = relative(folder, plan.call)
     .replaceAll(sep, '/')
     .replace(/(\/index)?\.\w+ \d+$/, '');
-  if (code.includes(`/${basename(module)}`)) return undefined;
+  const imports = [`${file}.ts`, `${file}.js`].filter(existsSync).flatMap(importsOf);
+  if (imports.some((path) => path.split('/').some((name) => parse(name).name === basename(module)))) return undefined;
   return `Queued jobs, schedules and reminders may not run until a request starts the cluster. Add this to ${file}.ts:
 export async function register() { if (process.env.NEXT_RUNTIME === 'nodejs') await import('./${module}'); }`;
+}
+
+function importsOf(file: string): string[] {
+  const source = new SourceFile(file, readFileSync(file, 'utf8'));
+  return source.nodes.flatMap((node) => source.textOf(node.source ?? node.arguments?.[0]) ?? []);
 }
 
 function completeStandalone({ projectDir, distDir }: Build, folder: string): void {

@@ -1,6 +1,7 @@
-/* oxlint-disable no-restricted-globals -- this shell tells the modules of a build that they are such */
 // `muster/nitro`: the module that builds jobs modules with a Nitro or Nuxt project, and ships them with its output.
-import { aliasesOf, buildVariable, jobsFolder, markCalls } from 'muster/internal';
+import { badOptions } from '@muster/base';
+import { aliasesOf, beginBuild, jobsFolder } from 'muster/internal';
+import { markCalls } from './mark.ts';
 import { ship } from './ship.ts';
 
 interface Nitro {
@@ -12,10 +13,22 @@ interface Nitro {
     readonly output: { readonly serverDir: string };
     inlineDynamicImports: boolean;
     esbuild?: { readonly options?: { readonly supported?: object } };
+    /** The packages that Nitro 3 does not bundle. Nitro 2 bundles none. */
+    readonly traceDeps?: string[];
     readonly plugins: string[];
     readonly virtual: Record<string, string>;
   };
-  readonly hooks: { hook(name: string, listener: (nitro: Nitro, config: { plugins: object[] }) => unknown): void };
+  readonly hooks: { hook<Config>(name: string, listener: (nitro: Nitro, config: Config) => unknown): void };
+}
+
+interface Bundler {
+  readonly plugins: object[];
+}
+
+interface Builder {
+  readonly builder: string;
+  readonly rolldown?: Bundler;
+  readonly rollup?: Bundler;
 }
 
 /**
@@ -31,18 +44,27 @@ function setup({ options, hooks }: Nitro): void {
   const { rootDir: root, dev: isDevelopment } = options;
   const transform = (source: string, file: string): object | undefined => {
     const aliases = aliasesOf(Object.entries(options.alias));
-    const code = markCalls(source, file, { root, aliases, isDevelopment, folder: jobsFolder });
+    const code = markCalls(source, file, { root, aliases, modules: {}, isDevelopment, folder: jobsFolder });
     return code === undefined ? undefined : { code, map: null };
   };
-  // Nitro compiles for ES2019, which has no `await` at the top of a module.
-  const own = options.esbuild?.options;
-  options.esbuild = {
-    ...options.esbuild,
-    options: { ...own, supported: { 'top-level-await': true, ...own?.supported } },
+  const addTo = ({ plugins }: Bundler): void => {
+    plugins.unshift({ name: 'muster', transform });
   };
-  hooks.hook('rollup:before', (_, { plugins }) => void plugins.unshift({ name: 'muster', transform }));
-  hooks.hook('prerender:config', () => void (process.env[buildVariable] = '1'));
-  hooks.hook('prerender:done', () => void delete process.env[buildVariable]);
+  if (options.traceDeps === undefined) {
+    // Nitro 2 compiles for ES2019, which has no `await` at the top of a module.
+    const own = options.esbuild?.options;
+    options.esbuild = {
+      ...options.esbuild,
+      options: { ...own, supported: { 'top-level-await': true, ...own?.supported } },
+    };
+    hooks.hook<Bundler>('rollup:before', (_, bundler) => addTo(bundler));
+  } else {
+    options.traceDeps.push('muster');
+    hooks.hook<Builder>('build:config', (_, builder) => addTo(bundlerOf(builder)));
+  }
+  hooks.hook('prerender:config', () => {
+    hooks.hook('prerender:done', beginBuild());
+  });
   if (isDevelopment) {
     // In one file, the server would listen while a route still waits for its cluster, and fail that route for good.
     options.inlineDynamicImports = false;
@@ -50,9 +72,15 @@ function setup({ options, hooks }: Nitro): void {
     options.plugins.push('#muster-close');
   } else if (options.preset !== 'nitro-prerender') {
     // The entry of `node-cluster` also runs in the primary process, which would take the state from its worker.
-    const entries = ['node-server', 'node-listener'].includes(options.preset) ? ['index.mjs'] : [];
+    const entries = ['node-server', 'node-listener', 'node-middleware'].includes(options.preset) ? ['index.mjs'] : [];
     hooks.hook('compiled', () => ship(root, options.output.serverDir, entries));
   }
+}
+
+function bundlerOf({ builder, rolldown, rollup }: Builder): Bundler {
+  const bundler = rolldown ?? rollup;
+  if (bundler !== undefined) return bundler;
+  throw badOptions(`muster/nitro does not work with the builder ${builder}. Choose rolldown, rollup or vite.`);
 }
 
 /**

@@ -1,14 +1,16 @@
 // The last step of all build plugins: bundles the jobs modules that a built service starts, and copies them and their
 // packages into its output.
 import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join, relative, sep } from 'node:path';
-import { bundle, copyPackages, digest, findPackage, jobsFolder, nameOf, plansIn } from 'muster/internal';
+import { dirname, join, relative, sep } from 'node:path';
+import { bundle, copyPackages, findPackage, isBuilderCode, jobsFolder, nameOf, plansIn } from 'muster/internal';
 import type { Packages, Plan } from 'muster/internal';
 
 /** A call of `Cluster.start` in a built file. */
 interface Start {
   readonly chunk: string;
   readonly plan: Plan;
+  /** Whether its jobs module has queues or reminders. */
+  readonly runsByItself: boolean;
 }
 
 /**
@@ -20,12 +22,15 @@ export async function ship(root: string, output: string, entries: readonly strin
   const starts = await shipJobs(output, output);
   if (starts.length === 0) return;
   shipMuster(root, output);
-  for (const { chunk } of starts) {
-    const path = JSON.stringify(`./${relative(output, chunk).replaceAll(sep, '/')}`);
-    // No `await`, since the chunk may import the entry. After a failed start, the routes would fail for as long as the process lives.
-    const line = `\nimport(${path}).catch((error) => { console.error(error); process.exit(1); });\n`;
-    for (const entry of entries) appendFileSync(join(output, entry), line);
-  }
+  for (const entry of entries.map((name) => join(output, name)))
+    for (const { chunk } of starts) appendFileSync(entry, eagerImport(entry, chunk));
+}
+
+/** The statement with which an entry of the server loads a file that starts a cluster. */
+export function eagerImport(entry: string, chunk: string): string {
+  const path = JSON.stringify(`./${relative(dirname(entry), chunk).replaceAll(sep, '/')}`);
+  // No `await`, since the chunk may import the entry. After a failed start, the routes would fail for as long as the process lives.
+  return `\nif (!${isBuilderCode}) import(${path}).catch((error) => { console.error(error); process.exit(1); });\n`;
 }
 
 /** Puts the jobs modules that the code in `server` starts into `output`, with their packages. */
@@ -36,17 +41,18 @@ export async function shipJobs(server: string, output: string): Promise<Start[]>
     .flatMap((chunk) => plansIn(readFileSync(chunk, 'utf8')).map((plan) => ({ chunk, plan })));
   const folder = join(output, jobsFolder);
   const packages: Packages = new Map();
-  const urlOf = (asset: string): string => {
-    cpSync(asset, join(folder, digest(asset), basename(asset)), { recursive: true, dereference: true });
-    return `./${digest(asset)}/${encodeURIComponent(basename(asset))}`;
-  };
-  for (const [file, plan] of new Map(starts.map((one) => [join(folder, `${nameOf(one.plan)}.mjs`), one.plan]))) {
-    const { code } = await bundle(plan, { outfile: file, packages, urlOf });
+  const running = new Set<string>();
+  for (const [name, plan] of new Map(starts.map((one) => [nameOf(one.plan), one.plan]))) {
+    const outfile = join(folder, `${name}.mjs`);
     mkdirSync(folder, { recursive: true });
-    writeFileSync(file, code);
+    const { code, files, folders, runsByItself } = await bundle(plan, { outfile, packages, isShipped: true });
+    for (const path of folders) mkdirSync(join(folder, path), { recursive: true });
+    for (const [path, file] of files) cpSync(file, join(folder, path), { dereference: true });
+    writeFileSync(outfile, code);
+    if (runsByItself) running.add(plan.source);
   }
   copyPackages(packages, folder);
-  return starts;
+  return starts.map((start) => ({ ...start, runsByItself: running.has(start.plan.source) }));
 }
 
 /**

@@ -1,23 +1,23 @@
-/* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such */
-// `muster/vite`: the plugin that builds jobs modules with a Vite or SvelteKit project, and ships them with its output.
-import { badOptions } from '@muster/base';
+// `muster/vite`: the plugin that builds jobs modules with a project on Vite, and ships them with its output.
 import { resolve } from 'node:path';
-import { aliasesOf, buildVariable, jobsFolder, manifestOf, markCalls } from 'muster/internal';
+import { aliasesOf, jobsFolder, planPrefix } from 'muster/internal';
 import type { Project } from 'muster/internal';
-import { ship } from './ship.ts';
+import { markCalls } from './mark.ts';
+import nitroModule from './nitro.ts';
+import { eagerImport, ship } from './ship.ts';
+import type { Kit, KitPlugin } from './svelte-kit.ts';
+import { kitIn, kitModules, shipAfterAdapter } from './svelte-kit.ts';
+import { BuildNotice } from './vite-build.ts';
 
 interface ViteConfig {
   readonly root: string;
   readonly command: string;
   readonly mode: string;
   readonly envDir: string | false;
+  readonly consumer?: string;
   readonly build: { readonly ssr: unknown; readonly outDir: string };
   readonly resolve: { readonly alias: readonly { readonly find: unknown; readonly replacement: string }[] };
-  readonly plugins: readonly { readonly api?: { readonly options?: { readonly kit?: Kit } } }[];
-}
-
-interface Kit {
-  readonly adapter?: { readonly name: string; adapt: (builder: { rimraf(folder: string): void }) => Promise<void> };
+  readonly plugins: KitPlugin[];
 }
 
 /** Vite 5 has no environments. */
@@ -25,67 +25,93 @@ interface Context {
   readonly environment?: { readonly config: ViteConfig };
 }
 
+/** The built files by their names. Assets have none of these properties. */
+type Output = Readonly<
+  Record<string, { code?: string; isEntry?: boolean; imports?: string[]; dynamicImports?: string[] }>
+>;
+
+interface Nitro {
+  readonly options: { readonly alias: Record<string, string> };
+}
+
 /**
- * The plugin for Vite and SvelteKit. It builds, ships and reloads each jobs module that is named as in
- * `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
+ * The plugin for Vite, SvelteKit, Astro and Nitro's plugin for Vite. It builds, ships and reloads each jobs module that
+ * is named as in `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
  * @example
  * export default defineConfig({ plugins: [sveltekit(), muster()] });
  */
 export function muster(): { readonly name: string } {
+  const build = new BuildNotice();
   let config: ViteConfig;
   let kit: Kit | undefined;
-  const buildOf = ({ environment }: Context): ViteConfig['build'] | undefined => {
-    const { build } = environment?.config ?? config;
-    return config.command === 'build' && build.ssr ? build : undefined;
+  let nitro: Nitro | undefined;
+  /** SvelteKit and Nitro make their own output from that of Vite. */
+  const isFinalServer = ({ environment }: Context): boolean => {
+    const own = environment?.config ?? config;
+    return kit === undefined && nitro === undefined && (own.consumer === 'server' || Boolean(own.build.ssr));
   };
   const hooks = {
     enforce: 'pre',
+    ...build.hooks,
     config: () => ({ ssr: { external: ['muster'] } }),
+    configEnvironment: (name: string, { consumer = name }: Partial<ViteConfig>) =>
+      consumer === 'client' ? undefined : { resolve: { external: ['muster'] } },
     configResolved(resolved: ViteConfig): void {
       config = resolved;
-      kit = config.plugins.find(({ api }) => api?.options?.kit)?.api?.options?.kit;
-      if (kit?.adapter?.name === '@sveltejs/adapter-node') shipAfter(kit.adapter, config.root);
+      build.follow(config);
+      kit = kitIn(config.plugins);
+      if (kit !== undefined) shipAfterAdapter(kit, config.root);
     },
-    buildStart(this: Context): void {
-      if (buildOf(this)) process.env[buildVariable] = '1';
+    // Nitro installs this as a module.
+    nitro: {
+      setup(given: Nitro): void {
+        nitro = given;
+        nitroModule.setup(given);
+      },
     },
     transform(source: string, file: string, options?: { readonly ssr?: boolean }): object | undefined {
-      const code = options?.ssr ? markCalls(source, file, projectOf(config)) : undefined;
+      const code = options?.ssr ? markCalls(source, file, projectOf(config, kit, nitro)) : undefined;
       return code === undefined ? undefined : { code, map: null };
     },
-    async closeBundle(this: Context): Promise<void> {
-      const build = buildOf(this);
-      if (build === undefined) return;
-      delete process.env[buildVariable];
-      if (kit === undefined) await ship(config.root, resolve(config.root, build.outDir));
+    generateBundle: {
+      order: 'post',
+      handler(this: Context, _: unknown, output: Output): void {
+        if (isFinalServer(this)) startEagerly(output);
+      },
+    },
+    writeBundle: {
+      order: 'post',
+      sequential: true,
+      async handler(this: Context, { dir = config.build.outDir }: { readonly dir?: string }): Promise<void> {
+        if (isFinalServer(this)) await ship(config.root, resolve(config.root, dir));
+      },
     },
   };
   return { name: 'muster', ...hooks };
 }
 
-function projectOf({ root, command, mode, envDir, resolve: { alias } }: ViteConfig): Project {
-  const aliases = aliasesOf(alias.map(({ find, replacement }) => [find, replacement]));
+function projectOf({ root, command, mode, envDir, resolve: { alias } }: ViteConfig, kit?: Kit, nitro?: Nitro): Project {
+  const own = alias.map(({ find, replacement }) => [find, replacement] as const);
   return {
     root,
-    aliases: { ...aliases, '$env/dynamic/private': 'data:text/javascript,export const env = process.env' },
+    aliases: aliasesOf([...Object.entries(nitro?.options.alias ?? {}), ...own]),
+    modules: kitModules(kit, root),
     isDevelopment: command === 'serve',
     folder: jobsFolder,
     ...(envDir && { viteEnv: { mode, folder: envDir } }),
   };
 }
 
-/** Makes SvelteKit's adapter ship the jobs. Only the adapter knows its output folder: the first one that it clears. */
-function shipAfter(adapter: NonNullable<Kit['adapter']>, root: string): void {
-  const { adapt } = adapter;
-  adapter.adapt = async (builder) => {
-    if (!('muster' in { ...manifestOf(root).dependencies }))
-      throw badOptions('adapter-node would bundle Muster. In package.json, move "muster" to "dependencies".');
-    let output: string | undefined;
-    const rimraf = (folder: string): void => {
-      output ??= resolve(folder);
-      builder.rimraf(folder);
-    };
-    await adapt({ ...builder, rimraf });
-    await ship(root, output ?? resolve('build'), ['index.js', 'handler.js']);
-  };
+/** Makes each entry load the files that start a cluster, if it would load them on demand. */
+function startEagerly(output: Output): void {
+  for (const [name, entry] of Object.entries(output)) {
+    if (entry.isEntry !== true) continue;
+    const reached = new Set([name]);
+    // Grows during the loop.
+    for (const file of reached) {
+      const { code = '', imports = [], dynamicImports = [] } = output[file] ?? {};
+      for (const other of [...imports, ...dynamicImports]) reached.add(other);
+      if (file !== name && code.includes(planPrefix)) entry.code += eagerImport(name, file);
+    }
+  }
 }

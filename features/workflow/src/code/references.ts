@@ -157,7 +157,7 @@ export function localsOf(node: Syntax): string[] {
 }
 
 /** The variables whose scope is this node. */
-function declaredBy(node: Syntax): string[] {
+export function declaredBy(node: Syntax): string[] {
   if (isFunction(node))
     return [...[node.id, ...(node.params ?? [])].flatMap(namesIn), ...childrenOf(node).flatMap(hoisted)];
   if (node.type === 'CatchClause') return namesIn(node.param);

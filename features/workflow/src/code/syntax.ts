@@ -5,11 +5,15 @@ import { Parser } from 'acorn';
 /** A node as ESTree describes it. Only the properties that are looked at have names here. */
 export interface Syntax {
   readonly type: string;
+  readonly start?: number;
+  readonly end?: number;
   readonly name?: string;
   readonly kind?: string;
   readonly operator?: string;
   readonly computed?: boolean;
   readonly abstract?: boolean;
+  readonly declare?: boolean;
+  readonly shorthand?: boolean;
   readonly value?: unknown;
   readonly typeAnnotation?: unknown;
   readonly body?: Syntax | readonly Syntax[];
@@ -47,19 +51,28 @@ const asScript = { ...options, sourceType: 'script', allowReturnOutsideFunction:
 
 /** The statements of a file. JSON is a CommonJS module. Undefined: it cannot be parsed. */
 export function parse(path: string, source: string): readonly Syntax[] | undefined {
-  const text = path.endsWith('.json') ? `module.exports = ${source}` : source;
-  const plainly = [() => Parser.parse(text, asModule), () => Parser.parse(text, asScript)];
-  const typed = (): unknown =>
-    Parser.extend(tsPlugin({ jsx: path.endsWith('x') })).parse(text, { ...asModule, locations: true });
-  for (const read of /\.[cm]?tsx?$/.test(path) ? [typed] : [...plainly, typed]) {
+  try {
+    const program = treeOf(path, path.endsWith('.json') ? `module.exports = ${source}` : source);
+    return childrenOf(normalized(program, aliasesIn(program)) as Syntax);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * The tree as the parser gives it, with positions and types.
+ * @throws SyntaxError
+ */
+export function treeOf(path: string, text: string): Syntax {
+  for (const plain of /\.[cm]?tsx?$/.test(path) ? [] : [asModule, asScript]) {
     try {
-      const program = read() as Syntax;
-      return childrenOf(normalized(program, aliasesIn(program)) as Syntax);
+      return Parser.parse(text, plain) as Syntax;
     } catch {
       // The next way may fit.
     }
   }
-  return undefined;
+  const typed = Parser.extend(tsPlugin({ jsx: !/\.[cm]?ts$/.test(path) }));
+  return typed.parse(text, { ...asModule, locations: true }) as Syntax;
 }
 
 const ignored: ReadonlySet<string> = new Set([

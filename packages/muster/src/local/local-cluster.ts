@@ -18,6 +18,7 @@ import { connectionCode, constants as tableOf, startDefaults } from '@muster/rex
 import type { NodeOptions } from '../node/extensions.ts';
 import { checkReuse, inheritedFlags } from '@muster/worker';
 import { tmpdir } from 'node:os';
+import { isBuilding } from '../managed/building.ts';
 import { moduleOf, withSourceMaps } from '../managed/jobs-module.ts';
 import type { SharedOptions } from '../managed/options.ts';
 import { aModule, sharedRules } from '../managed/options.ts';
@@ -113,7 +114,13 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   expectNodeForJobs();
   check(options);
   expectNoSelfStart('Cluster.local', options.jobs);
-  const settings = localSettings(options);
+  if (!isBuilding()) return startNodes(localSettings(options));
+  const settings = localSettings({ ...options, jobs: options.jobs, temporary: true, work: false });
+  const { deferredCluster } = await import('../managed/deferred.ts');
+  return deferredCluster(options, () => startNodes(settings)) as Cluster<Jobs>;
+}
+
+async function startNodes<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
   const temporary = tmpdir();
   const chaos = process.env['MUSTER_CHAOS_DATA'] ? await import('../managed/under-chaos.ts') : undefined;
   const sweep = process.env['MUSTER_CHAOS'];

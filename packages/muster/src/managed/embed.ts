@@ -14,6 +14,7 @@ import { loadServicePool } from '../node/load-service-pool.ts';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Inside } from '@muster/queue/node';
+import { duringBuild } from './building.ts';
 import type { Folder } from './default-folder.ts';
 import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
@@ -38,11 +39,6 @@ type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
 
 /** A single node needs no shard map, since no other node can have a replica. */
 const ofOneNode: NodeOwner = { needsShardMap: false };
-
-const duringBuild = {
-  refusal: 'During a build, actors and queues have no state to read. Do not prerender a page that uses them.',
-  acceptsJobs: true,
-};
 
 /** The settings that a framework's plugin chooses instead of the node. */
 export interface Framework {

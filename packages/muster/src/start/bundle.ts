@@ -1,27 +1,37 @@
 // Bundles a jobs module with esbuild, for the framework plugins. The project's own files are bundled, installed
-// packages stay external, and paths to assets are corrected.
+// packages stay external, and paths keep their meaning (places.ts).
 import { badOptions, ClusterError, messageOf, orUndefined } from '@muster/base';
+import { projectOf } from '@muster/base/files';
+import type { Syntax } from '@muster/workflow/syntax';
+import { calledBy, keyOf } from '@muster/workflow/syntax';
 import type * as Esbuild from 'esbuild';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import type { Packages } from './packages.ts';
-import { findPackage, foldersAbove, manifestOf } from './packages.ts';
+import { findPackage, manifestOf } from './packages.ts';
 import type { Plan } from './plan.ts';
-import { relativeUrl } from './plan.ts';
+import { inStandIn, placesCode, within, withPlaces } from './places.ts';
+import { SourceFile } from './source-file.ts';
 
 interface Bundle {
   readonly code: string;
   /** The files that it was made of. */
   readonly inputs: readonly string[];
+  /** The files that its code names, by their paths from the bundle. A server without the project needs them there. */
+  readonly files: ReadonlyMap<string, string>;
+  /** The folders of those sources that ask for their place, as seen by such a server. */
+  readonly folders: ReadonlySet<string>;
+  /** Whether it has queues or reminders, which run without a call. */
+  readonly runsByItself: boolean;
 }
 
 interface Target {
   readonly outfile: string;
   /** Gets the installed packages that the bundle imports. */
   readonly packages: Packages;
-  /** The URL at which the bundle will find a file or folder that a source names. */
-  readonly urlOf: (asset: string) => string;
+  /** Whether the bundle may be moved, with or without the project. */
+  readonly isShipped: boolean;
 }
 
 const fixed = {
@@ -33,31 +43,52 @@ const fixed = {
   sourcesContent: false,
   // Errors have the names of their classes.
   keepNames: true,
-  // For CommonJS files, and for `withAssets`.
-  define: { __dirname: 'import.meta.dirname', __filename: 'import.meta.filename' },
-  banner: {
-    js: `const require = process.getBuiltinModule('node:module').createRequire(import.meta.filename);
-const __musterPath = (url) => require('node:url').fileURLToPath(new URL(url, import.meta.url));`,
-  },
   write: false,
   metafile: true,
   logLevel: 'silent',
 } as const;
 
+const standIn = 'project';
+/** For CommonJS files. */
+const requireCode = "const require = process.getBuiltinModule('node:module').createRequire(import.meta.filename);";
+
 /**
  * Bundles the project's own files of a jobs module into one module, in memory.
  * @throws ClusterError `bad_options` without the module or esbuild; `unavailable` if the module does not compile
  */
-export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): Promise<Bundle> {
-  const { source, root, aliases } = plan;
+export async function bundle(plan: Plan, { outfile, packages, isShipped }: Target): Promise<Bundle> {
+  const { source, root, aliases, copy } = plan;
   if (!existsSync(source))
     throw badOptions(`The jobs module ${source} does not exist. Correct the URL in Cluster.start.`);
   const esbuild = orUndefined(() => createRequire(join(root, 'package.json'))('esbuild') as typeof Esbuild);
   if (esbuild === undefined)
     throw badOptions(`Muster's plugin needs esbuild. Run "npm install -D esbuild" in ${root}.`);
+  const project = realpathSync(projectOf(root));
+  const places = placesCode({
+    project: isShipped ? within(realpathSync(dirname(outfile)), project) : project,
+    copy: copy && join(sep, copy),
+    source: within(project, realpathSync(source)),
+    standIn,
+  });
+  const files = new Map<string, string>();
+  const folders = new Set<string>();
+  const load = ({ path }: Esbuild.OnLoadArgs): Esbuild.OnLoadResult | undefined => {
+    const placed = withPlaces(path, readFileSync(path, 'utf8'), project);
+    if (placed === undefined) return undefined;
+    for (const file of placed.files) files.set(join(standIn, inStandIn(project, file)), file);
+    folders.add(join(standIn, inStandIn(project, dirname(path))));
+    return { contents: placed.code, loader: 'default' };
+  };
   const setup = (build: Esbuild.PluginBuild): void => {
+    build.onResolve({ filter: /^[\w@$]/ }, ({ path }) =>
+      Object.hasOwn(plan.modules, path) ? { path, namespace: 'virtual' } : undefined,
+    );
+    build.onLoad({ filter: /./, namespace: 'virtual' }, ({ path }) => ({
+      contents: plan.modules[path] ?? '',
+      resolveDir: root,
+    }));
     build.onResolve({ filter: /^[\w@]/ }, external(plan, packages));
-    build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => withAssets(path, urlOf));
+    build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, load);
   };
   try {
     const { outputFiles, metafile } = await esbuild.build({
@@ -66,14 +97,17 @@ export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): 
       absWorkingDir: root,
       outfile,
       alias: aliases,
+      banner: { js: `${requireCode}\n${places}` },
       plugins: [{ name: 'muster', setup }],
     });
     const code = outputFiles[0]?.text ?? '';
-    addRequired(code, plan, packages);
-    return {
-      code,
-      inputs: Object.keys(metafile.inputs).map((file) => resolve(root, file)),
-    };
+    const built = new SourceFile(outfile, code);
+    addRequired(built, plan, packages);
+    const inputs = Object.keys(metafile.inputs).map((file) => resolve(root, file));
+    const runsByItself = built.nodes.some(
+      (node) => node.source?.value === 'muster/queue' || node.property?.name === 'remind',
+    );
+    return { code, inputs, files, folders, runsByItself };
   } catch (cause) {
     const advice = messageOf(cause).includes('Could not resolve')
       ? '\nInstall that package, or add that alias to "paths" in tsconfig.json. Jobs cannot import virtual modules such as $env/static or #imports.'
@@ -84,36 +118,31 @@ export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): 
   }
 }
 
-/** The first two arguments of `join(__dirname, 'name')`. */
-const relativePath = /(?<=\()(?:__dirname|import\.meta\.dirname),\s*["']([^/"'][^"']*)["'](?=\s*[,)])/g;
-
-/** Corrects the URLs and paths in a source file for the bundle's place. A folder above that file, such as the project, is no asset. */
-function withAssets(file: string, urlOf: Target['urlOf']): Esbuild.OnLoadResult {
-  const corrected = (write: (url: string) => string) => (whole: string, path: string) => {
-    const asset = resolve(dirname(file), path);
-    if (!existsSync(asset) || foldersAbove(file).includes(asset)) return whole;
-    return write(JSON.stringify(urlOf(asset) + (path.endsWith('/') ? '/' : '')));
-  };
-  const asUrl = corrected((url) => `new URL(${url}, import.meta.url)`);
-  const asPath = corrected((url) => `__musterPath(${url})`);
-  const contents = readFileSync(file, 'utf8').replaceAll(new RegExp(relativeUrl, 'g'), asUrl);
-  return { contents: contents.replaceAll(relativePath, asPath), loader: 'default' };
-}
-
 /** Packages that a job loads without `import`: by `createRequire`, by `resolve`, or as a transport of pino. */
-function addRequired(code: string, { source }: Plan, packages: Packages): void {
-  for (const [, name = ''] of code.matchAll(/(?:(?:require\d*|resolve|\))\(|target: )"((?:@[\w.-]+\/)?\w[\w.-]*)/g)) {
+function addRequired(built: SourceFile, { source }: Plan, packages: Packages): void {
+  for (const node of built.nodes) {
+    const loads =
+      ['resolve', '__require'].includes(calledBy(node)) || built.nameOf(node.callee) === 'globalThis.require';
+    const isTarget = node.type === 'Property' && keyOf(node) === 'target';
+    if (!loads && !isTarget) continue;
+    const name = packageOf(built.textOf(loads ? node.arguments?.[0] : (node.value as Syntax)) ?? '');
+    if (name === '') continue;
     const folder = name === 'muster' || packages.has(name) ? undefined : findPackage(name, dirname(source));
     if (folder !== undefined) packages.set(name, folder);
   }
 }
 
+/** Empty: this names a file. */
+function packageOf(specifier: string): string {
+  return /^(?:@[^/]+\/)?\w[^/]*/.exec(specifier)?.[0] ?? '';
+}
+
 /** Installed packages stay outside, since they may have addons and files. Those of a workspace may be TypeScript, and are bundled. */
 function external({ aliases }: Plan, packages: Packages) {
   return ({ path, resolveDir }: Esbuild.OnResolveArgs): Esbuild.OnResolveResult | undefined => {
-    const [name = ''] = /^(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
+    const name = packageOf(path);
     if (name === 'muster') return { external: true };
-    const folder = isBuiltin(path) || name in aliases ? undefined : findPackage(name, resolveDir);
+    const folder = name === '' || isBuiltin(path) || name in aliases ? undefined : findPackage(name, resolveDir);
     // Only one version can have the name.
     if (!folder?.includes('node_modules') || (packages.get(name) ?? folder) !== folder) return undefined;
     packages.set(name, folder);

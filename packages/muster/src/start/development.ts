@@ -3,10 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, realpathSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { stateOf } from '../managed/sources.ts';
 import type { Reloader } from '../managed/watcher.ts';
-import { bundle } from './bundle.ts';
 import type { Packages } from './packages.ts';
 import type { Plan } from './plan.ts';
 import { nameOf } from './plan.ts';
@@ -31,8 +29,9 @@ export class DevelopmentBundle {
   /** Resolves with whether the code has changed. */
   async update(): Promise<boolean> {
     const packages: Packages = new Map();
-    const urlOf = (asset: string): string => pathToFileURL(asset).href;
-    const { code, inputs } = await bundle(this.#plan, { outfile: this.file, packages, urlOf });
+    // A built server does not load the parser.
+    const { bundle } = await import('./bundle.ts');
+    const { code, inputs } = await bundle(this.#plan, { outfile: this.file, packages, isShipped: false });
     for (const [name, folder] of packages) link(join(dirname(this.file), 'node_modules', name), folder);
     if (orUndefined(() => readFileSync(this.file, 'utf8')) !== code)
       replace(this.file, (to) => writeFileSync(to, code));

@@ -7,6 +7,8 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isBuilder } from '../managed/building.ts';
+import { deferredCluster } from '../managed/deferred.ts';
 import { isTest } from '../managed/default-folder.ts';
 import type { Framework } from '../managed/embed.ts';
 import { embed } from '../managed/embed.ts';
@@ -15,9 +17,8 @@ import type { Reloader } from '../managed/watcher.ts';
 import { DevelopmentBundle, variablesOf } from './development.ts';
 import { foldersAbove } from './packages.ts';
 import type { Marked, Plan } from './plan.ts';
-import { buildVariable, nameOf, plansIn } from './plan.ts';
-import { startSettings } from './defaults.ts';
-import { deferredCluster } from './deferred.ts';
+import { nameOf, plansIn } from './plan.ts';
+import { ofBuild, startSettings } from './defaults.ts';
 import { OpenClusters } from './open-clusters.ts';
 import type { StartOptions } from './options.ts';
 
@@ -39,8 +40,7 @@ export async function startPlanned({ musterPlan, load }: Marked, options: StartO
     const settings = startSettings(file ?? bundle.file, { ...options, ...more });
     return embed({ ...settings, variables: { ...variables, ...settings.variables } }, framework);
   };
-  if (process.env[buildVariable])
-    return deferredCluster(options, () => start({ follow: ignore, runsQueues: false }, { temporary: true }));
+  if (isBuilder()) return deferredCluster(options, () => start(ofBuild, { temporary: true }));
   if (isTest()) return start({ follow: ignore });
   const { call, source, isDevelopment } = plan;
   const inputs = [source, isDevelopment && stateOf(envFiles.map((name) => join(plan.root, name)))];
@@ -80,6 +80,6 @@ function shipped(plan: Plan): string | undefined {
   const file = join(plan.folder, `${nameOf(plan)}.mjs`);
   const folders = [...foldersAbove(fileURLToPath(import.meta.url)), process.cwd()];
   const found = folders.map((folder) => join(folder, file)).find(existsSync);
-  if (found !== undefined || existsSync(plan.source)) return found;
+  if (found !== undefined || existsSync(plan.source) || isBuilder()) return found;
   throw badOptions(`The built jobs module ${file} is missing. Deploy the whole output, with its node_modules.`);
 }

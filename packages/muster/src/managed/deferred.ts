@@ -1,15 +1,15 @@
-// A lazy stand-in for the cluster of `Cluster.start` while a framework builds the service. The build loads the
+// A lazy stand-in for a cluster while a framework builds the service. The build loads the
 // service's modules, and most of them only create a cluster and some handles, so no node needs to start.
 import { ClusterError } from '@muster/base';
 import { Cluster } from '../cluster/cluster.ts';
-import type { StartOptions } from './options.ts';
+import type { SharedOptions } from './options.ts';
 
 type Members = Record<PropertyKey, unknown>;
 /** Resolves with the real value in a wrapper object, since awaiting a bare stream or promise would consume it. */
 type Find = () => Promise<{ readonly value: unknown; readonly owner?: unknown }>;
 
 /** Returns a proxy for a cluster, which starts the real one when a result is first awaited or iterated. */
-export function deferredCluster({ shards = [] }: StartOptions, start: () => Promise<Cluster>): Cluster {
+export function deferredCluster({ shards = [] }: SharedOptions, start: () => Promise<Cluster>): Cluster {
   let starting: Promise<Cluster> | undefined;
   let started: Members | undefined;
   const later = deferred(async () => {
