@@ -1,6 +1,6 @@
 // `muster/nitro`: the module that builds jobs modules with a Nitro or Nuxt project, and ships them with its output.
 import { badOptions } from '@muster/base';
-import { aliasesOf, beginBuild, jobsFolder } from 'muster/internal';
+import { aliasesOf, beginBuild, forgetBuild, jobsFolder } from 'muster/internal';
 import { markCalls } from './mark.ts';
 import { ship } from './ship.ts';
 
@@ -66,6 +66,7 @@ function setup({ options, hooks }: Nitro): void {
     hooks.hook('prerender:done', beginBuild());
   });
   if (isDevelopment) {
+    forgetBuild();
     // In one file, the server would listen while a route still waits for its cluster, and fail that route for good.
     options.inlineDynamicImports = false;
     options.virtual['#muster-close'] = closesClusters;

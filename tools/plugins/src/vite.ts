@@ -45,11 +45,6 @@ export function muster(): { readonly name: string } {
   let config: ViteConfig;
   let kit: Kit | undefined;
   let nitro: Nitro | undefined;
-  /** SvelteKit and Nitro make their own output from that of Vite. */
-  const isFinalServer = ({ environment }: Context): boolean => {
-    const own = environment?.config ?? config;
-    return kit === undefined && nitro === undefined && (own.consumer === 'server' || Boolean(own.build.ssr));
-  };
   const hooks = {
     enforce: 'pre',
     ...build.hooks,
@@ -73,21 +68,34 @@ export function muster(): { readonly name: string } {
       const code = options?.ssr ? markCalls(source, file, projectOf(config, kit, nitro)) : undefined;
       return code === undefined ? undefined : { code, map: null };
     },
+    // SvelteKit and Nitro make their own output from that of Vite.
+    ...outputHooks(() => (kit === undefined && nitro === undefined ? config : undefined)),
+  };
+  return { name: 'muster', ...hooks };
+}
+
+/** The hooks that complete the output of a server. They do nothing if `configOf` gives no configuration. */
+function outputHooks(configOf: () => ViteConfig | undefined): object {
+  const serverOf = ({ environment }: Context): ViteConfig | undefined => {
+    const config = configOf() && (environment?.config ?? configOf());
+    return config?.consumer === 'server' || config?.build.ssr ? config : undefined;
+  };
+  return {
     generateBundle: {
       order: 'post',
       handler(this: Context, _: unknown, output: Output): void {
-        if (isFinalServer(this)) startEagerly(output);
+        if (serverOf(this)) startEagerly(output);
       },
     },
     writeBundle: {
       order: 'post',
       sequential: true,
-      async handler(this: Context, { dir = config.build.outDir }: { readonly dir?: string }): Promise<void> {
-        if (isFinalServer(this)) await ship(config.root, resolve(config.root, dir));
+      async handler(this: Context, { dir }: { readonly dir?: string }): Promise<void> {
+        const config = serverOf(this);
+        if (config) await ship(config.root, resolve(config.root, dir ?? config.build.outDir));
       },
     },
   };
-  return { name: 'muster', ...hooks };
 }
 
 function projectOf({ root, command, mode, envDir, resolve: { alias } }: ViteConfig, kit?: Kit, nitro?: Nitro): Project {

@@ -56,15 +56,44 @@ const requireCode = "const require = process.getBuiltinModule('node:module').cre
  * Bundles the project's own files of a jobs module into one module, in memory.
  * @throws ClusterError `bad_options` without the module or esbuild; `unavailable` if the module does not compile
  */
-export async function bundle(plan: Plan, { outfile, packages, isShipped }: Target): Promise<Bundle> {
-  const { source, root, aliases, copy } = plan;
+export async function bundle(plan: Plan, target: Target): Promise<Bundle> {
+  const { source, root, aliases } = plan;
+  const { outfile, packages } = target;
   if (!existsSync(source))
     throw badOptions(`The jobs module ${source} does not exist. Correct the URL in Cluster.start.`);
   const esbuild = orUndefined(() => createRequire(join(root, 'package.json'))('esbuild') as typeof Esbuild);
   if (esbuild === undefined)
     throw badOptions(`Muster's plugin needs esbuild. Run "npm install -D esbuild" in ${root}.`);
+  const { plugin, prelude, files, folders } = places(plan, target);
+  try {
+    const { outputFiles, metafile } = await esbuild.build({
+      ...fixed,
+      entryPoints: [source],
+      absWorkingDir: root,
+      outfile,
+      alias: aliases,
+      banner: { js: `${requireCode}\n${prelude}` },
+      plugins: [imports(plan, packages), plugin],
+    });
+    const code = outputFiles[0]?.text ?? '';
+    const built = new SourceFile(outfile, code);
+    addRequired(built, plan, packages);
+    const inputs = Object.keys(metafile.inputs).map((file) => resolve(root, file));
+    return { code, inputs, files, folders, runsByItself: built.nodes.some(isQueueOrReminder) };
+  } catch (cause) {
+    const advice = messageOf(cause).includes('Could not resolve')
+      ? '\nInstall that package, or add that alias to "paths" in tsconfig.json. Jobs cannot import virtual modules such as $env/static or #imports.'
+      : '';
+    throw new ClusterError('unavailable', `The jobs module ${source} does not compile. ${messageOf(cause)}${advice}`, {
+      cause,
+    });
+  }
+}
+
+/** The plugin that keeps the meaning of paths, the code that its rewrites need, and what they find during the build. */
+function places({ root, source, copy }: Plan, { outfile, isShipped }: Target) {
   const project = realpathSync(projectOf(root));
-  const places = placesCode({
+  const prelude = placesCode({
     project: isShipped ? within(realpathSync(dirname(outfile)), project) : project,
     copy: copy && join(sep, copy),
     source: within(project, realpathSync(source)),
@@ -79,43 +108,26 @@ export async function bundle(plan: Plan, { outfile, packages, isShipped }: Targe
     folders.add(join(standIn, inStandIn(project, dirname(path))));
     return { contents: placed.code, loader: 'default' };
   };
-  const setup = (build: Esbuild.PluginBuild): void => {
-    build.onResolve({ filter: /^[\w@$]/ }, ({ path }) =>
-      Object.hasOwn(plan.modules, path) ? { path, namespace: 'virtual' } : undefined,
-    );
-    build.onLoad({ filter: /./, namespace: 'virtual' }, ({ path }) => ({
-      contents: plan.modules[path] ?? '',
-      resolveDir: root,
-    }));
-    build.onResolve({ filter: /^[\w@]/ }, external(plan, packages));
+  const setup = (build: Esbuild.PluginBuild): void =>
     build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, load);
-  };
-  try {
-    const { outputFiles, metafile } = await esbuild.build({
-      ...fixed,
-      entryPoints: [source],
-      absWorkingDir: root,
-      outfile,
-      alias: aliases,
-      banner: { js: `${requireCode}\n${places}` },
-      plugins: [{ name: 'muster', setup }],
-    });
-    const code = outputFiles[0]?.text ?? '';
-    const built = new SourceFile(outfile, code);
-    addRequired(built, plan, packages);
-    const inputs = Object.keys(metafile.inputs).map((file) => resolve(root, file));
-    const runsByItself = built.nodes.some(
-      (node) => node.source?.value === 'muster/queue' || node.property?.name === 'remind',
+  return { plugin: { name: 'muster-places', setup }, prelude, files, folders };
+}
+
+/** The plugin that resolves the framework's virtual modules, and installed packages. */
+function imports(plan: Plan, packages: Packages): Esbuild.Plugin {
+  const { modules, root } = plan;
+  const namespace = 'virtual';
+  const setup = (build: Esbuild.PluginBuild): void => {
+    build.onResolve({ filter: /^[\w@$]/ }, (args) =>
+      Object.hasOwn(modules, args.path) ? { path: args.path, namespace } : external(args, plan, packages),
     );
-    return { code, inputs, files, folders, runsByItself };
-  } catch (cause) {
-    const advice = messageOf(cause).includes('Could not resolve')
-      ? '\nInstall that package, or add that alias to "paths" in tsconfig.json. Jobs cannot import virtual modules such as $env/static or #imports.'
-      : '';
-    throw new ClusterError('unavailable', `The jobs module ${source} does not compile. ${messageOf(cause)}${advice}`, {
-      cause,
-    });
-  }
+    build.onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: modules[path] ?? '', resolveDir: root }));
+  };
+  return { name: 'muster-imports', setup };
+}
+
+function isQueueOrReminder({ source, property }: Syntax): boolean {
+  return source?.value === 'muster/queue' || property?.name === 'remind';
 }
 
 /** Packages that a job loads without `import`: by `createRequire`, by `resolve`, or as a transport of pino. */
@@ -138,17 +150,19 @@ function packageOf(specifier: string): string {
 }
 
 /** Installed packages stay outside, since they may have addons and files. Those of a workspace may be TypeScript, and are bundled. */
-function external({ aliases }: Plan, packages: Packages) {
-  return ({ path, resolveDir }: Esbuild.OnResolveArgs): Esbuild.OnResolveResult | undefined => {
-    const name = packageOf(path);
-    if (name === 'muster') return { external: true };
-    const folder = name === '' || isBuiltin(path) || name in aliases ? undefined : findPackage(name, resolveDir);
-    // Only one version can have the name.
-    if (!folder?.includes('node_modules') || (packages.get(name) ?? folder) !== folder) return undefined;
-    packages.set(name, folder);
-    if (path === name || manifestOf(folder).exports) return { external: true };
-    // Bundlers find `lodash/chunk`, but Node wants its ending.
-    const file = createRequire(join(resolveDir, 'index.js')).resolve(path);
-    return { external: true, path: `${name}/${relative(folder, file).replaceAll(sep, '/')}` };
-  };
+function external(
+  { path, resolveDir }: Esbuild.OnResolveArgs,
+  { aliases }: Plan,
+  packages: Packages,
+): Esbuild.OnResolveResult | undefined {
+  const name = packageOf(path);
+  if (name === 'muster') return { external: true };
+  const folder = name === '' || isBuiltin(path) || name in aliases ? undefined : findPackage(name, resolveDir);
+  // Only one version can have the name.
+  if (!folder?.includes('node_modules') || (packages.get(name) ?? folder) !== folder) return undefined;
+  packages.set(name, folder);
+  if (path === name || manifestOf(folder).exports) return { external: true };
+  // Bundlers find `lodash/chunk`, but Node wants its ending.
+  const file = createRequire(join(resolveDir, 'index.js')).resolve(path);
+  return { external: true, path: `${name}/${relative(folder, file).replaceAll(sep, '/')}` };
 }

@@ -108,9 +108,9 @@ export function withPlaces(file: string, code: string, project: string): { code:
   return { code: source.toString(), files: files.filter(isFile) };
 }
 
-/** Whether an identifier only names a member, an import or an export. */
-function isLabel(node: Syntax, { key, property, computed, value, local, imported, exported }: Syntax): boolean {
-  return computed !== true && node !== value && [key, property, local, imported, exported].includes(node);
+/** Whether an identifier only names a declaration, a member, an import or an export. */
+function isLabel(node: Syntax, { id, key, property, computed, value, local, imported, exported }: Syntax): boolean {
+  return computed !== true && node !== value && [id, key, property, local, imported, exported].includes(node);
 }
 
 function isFile(path: string): boolean {

@@ -180,6 +180,10 @@ export class SourceFile {
     if (name === 'module.createRequire') return { name: 'globalThis.require' };
     if (name === 'globalThis.require' || name === 'globalThis.process.getBuiltinModule')
       return moduleNamed(this.textOf(given[0]));
+    if (name === 'import.meta.resolve') {
+      const path = this.textOf(given[0]);
+      return path?.startsWith('.') ? { text: new URL(path, pathToFileURL(this.#path)).href, isPlace: true } : undefined;
+    }
     const compute = functions.get(name);
     return compute && this.#apply(compute, given);
   }
