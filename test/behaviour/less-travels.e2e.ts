@@ -301,7 +301,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
 
   it.each([
     ['SELECT id FROM people ORDER BY -id LIMIT 2', '-() is not known to agree'],
-    ["SELECT id FROM people WHERE score > '9' ORDER BY id LIMIT 2", 'it compares a number with a text'],
+    ["SELECT id FROM people WHERE score > '9.0005' ORDER BY id LIMIT 2", 'it compares a number with a text'],
   ])('leaves %s to DuckDB', async (text, reason) => {
     expect((await planOf(shop, text)).text).toContain(reason);
   });

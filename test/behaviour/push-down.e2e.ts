@@ -118,6 +118,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     'SELECT name, count(*) FROM customers AS c, regions AS r WHERE c.region = r.id GROUP BY name',
     'SELECT count(*) FROM orders WHERE id IN (SELECT order_id FROM items WHERE count = 3)',
     'SELECT id, price + 1 FROM items RIGHT JOIN orders ON id = order_id ORDER BY price NULLS FIRST, id LIMIT 12',
+    "SELECT count(*) FROM orders WHERE id IN ('11', '12') OR cents > '90' OR cents < '-1'",
     'SELECT count(*) FROM orders AS x JOIN orders AS y USING (id) WHERE x.cents < y.customer',
   ])('leaves to the database all of %s', async (text) => {
     expect(await expectSameWithPlan(text)).not.toMatch(/in the database|a first plan|declined all/);
@@ -153,6 +154,15 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
       await shop.write(() => `ALTER TABLE orders ADD trap ${type}; UPDATE orders SET trap = ${misfit} WHERE id = 41`);
     });
     const trapped = 'SELECT median(cents), count(trap + 1) FROM orders';
+
+    if (kind === 'sqlite')
+      it.each([
+        'SELECT count(*) FROM items JOIN orders ON id = order_id AND trap > 50',
+        'SELECT count(*) FROM items WHERE order_id IN (SELECT id FROM orders WHERE trap > 50)',
+        'SELECT id FROM orders WHERE trap > 50 ORDER BY id LIMIT 3',
+      ])('refuses %s, whose filter would pass it', async (text) => {
+        await expect(shop.rows(text)).rejects.toThrow(/"trap" of "orders" counts as/);
+      });
 
     it('reads that row without a filter', async () => {
       await expect(shop.rows(trapped)).rejects.toThrow(/"trap" of "orders" counts as/);

@@ -112,8 +112,11 @@ export class ForeignTables implements Tables {
     const keys = cells.flatMap(({ group }, at) =>
       items[at]?.aggregate || first ? [] : (group ?? sql.raw(String(at + 2))),
     );
-    const misfits = (first ? [] : [...printer.columns.values()]).flatMap(({ column, name }, at) =>
-      column.misfit ? { ...column, name: `misfit_${at}`, selected: column.misfit(name) } : [],
+    // The first rows bring the columns of their filters along, and groups an aggregate of them.
+    const misfits = [...printer.columns.values()].flatMap(({ column, name }, at) =>
+      column.misfit
+        ? { ...column, name: `misfit_${at}`, selected: (first ? column.selected : column.misfit)(name) }
+        : [],
     );
     if (printer.unusual.length > 0) {
       const some = allOf([...filters.flatMap((filter) => printer.loose(filter)), anyOf(printer.unusual)]);
@@ -123,10 +126,18 @@ export class ForeignTables implements Tables {
     const rest = sql`FROM ${tables} WHERE ${allOf(conditions)}
       ${clause(sql`GROUP BY`, keys)} ${clause(sql`ORDER BY`, orders)} ${first ? sql`LIMIT ${first.count}` : sql``}`;
     // The last stage then asks for the rows instead, which never overflow.
-    const copy = await this.#copy([...cells, ...misfits], rest).catch((error: unknown) => {
+    const copying = this.#checkInner(printer).then(() => this.#copy([...cells, ...misfits], rest));
+    const copy = await copying.catch((error: unknown) => {
       throw placesIn(error) ? error : badOptions(messageOf(error), { cause: error });
     });
     return `SELECT ${[...cells.map((cell) => `${decoded(cell)} AS ${cell.name}`), 'true'].join(', ')} FROM ${copy}`;
+  }
+
+  /** @throws if a column of a join or subquery has a value that does not fit its type */
+  async #checkInner(printer: TermPrinter): Promise<void> {
+    for (const { term, column, name } of printer.innerColumns.values())
+      if (column.misfit)
+        await this.#copy([{ ...column, selected: column.misfit(name) }], sql`FROM ${printer.from(term)}`);
   }
 
   async lookUp({

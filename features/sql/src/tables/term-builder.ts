@@ -253,7 +253,10 @@ export class TermBuilder {
       nodes.filter((node) => !constants.includes(node)),
       (node) => this.#term(node, scope),
     );
-    const types = await this.#typesOf(constants);
+    const [only] = areCompared && terms.length === 1 ? terms : [];
+    const types = (await this.#typesOf(constants)).map((own, at) =>
+      only && spellsNumberOf(only, tree.valueOf(constants[at] as Expression, this.#values)) ? only.type : own,
+    );
     need(!types.some((each) => each.startsWith('ENUM')), 'a constant is an enum');
     const type = commonType([...terms.map((term) => term.type), ...types]);
     // A column of local times keeps its index if the instants are converted instead.
@@ -359,6 +362,15 @@ function commonType(all: readonly string[]): string {
   // Beyond that, DuckDB drops places.
   need(whole + places <= maxDigits, unknown);
   return `DECIMAL(${whole + places},${places})`;
+}
+
+/** Whether a constant is a text that the term's type holds without rounding, as an id from a URL is. */
+function spellsNumberOf(term: Term, constant: unknown): boolean {
+  const kind = kindOf(term);
+  if (typeof constant !== 'string' || (kind !== 'integer' && kind !== 'decimal')) return false;
+  const [, digits, fraction = ''] = /^(0|-?[1-9]\d*)(?:\.(\d+))?$/.exec(constant) ?? [];
+  const { whole, places } = digitsOf(term);
+  return digits !== undefined && digits.length < whole && fraction.length <= places;
 }
 
 function widened(term: Term, type: string): Term {

@@ -12,6 +12,12 @@ const aliasOf = ({ source }: Pick<ColumnTerm, 'source'>): Sql => identifier(`t${
 export const allOf = (conditions: readonly Sql[]): Sql => sql.join([sql`1 = 1`, ...conditions], ' AND ');
 export const anyOf = (conditions: readonly Sql[]): Sql => sql`(${sql.join(conditions, ' OR ')})`;
 
+interface PrintedColumn {
+  readonly term: ColumnTerm;
+  readonly column: ForeignColumn;
+  readonly name: Sql;
+}
+
 /** Prints the terms of one query. */
 export class TermPrinter {
   /** Conditions for the rows whose exact values may differ from DuckDB's after all. */
@@ -19,7 +25,9 @@ export class TermPrinter {
   /** Why `loose` has left something out. */
   readonly reasons: string[] = [];
   /** The columns that were printed, by their names in SQL. */
-  readonly columns: Map<string, { column: ForeignColumn; name: Sql }> = new Map();
+  readonly columns: Map<string, PrintedColumn> = new Map();
+  /** Those of the conditions of joins and subqueries, whose rows the result may not show. */
+  readonly innerColumns: Map<string, PrintedColumn> = new Map();
   readonly #list: TermList;
   readonly #tables: ReadonlyMap<string, readonly ForeignColumn[]>;
   readonly #mayFail: boolean;
@@ -31,11 +39,11 @@ export class TermPrinter {
   }
 
   /** With another type, the whole table may compare in another way. @throws Declined */
-  column(term: ColumnTerm): { column: ForeignColumn; name: Sql } {
+  column(term: ColumnTerm): PrintedColumn {
     const own = this.#tables.get(term.table)?.find(({ name }) => name === term.name);
     const column = own?.as?.(term.type) ?? own;
     need(column?.type === term.type, `"${term.name}" has another type on this shard`);
-    const found = { column, name: sql`${aliasOf(term)}.${identifier(column.name)}` };
+    const found = { term, column, name: sql`${aliasOf(term)}.${identifier(column.name)}` };
     this.columns.set(found.name.texts.join(), found);
     return found;
   }
@@ -135,6 +143,7 @@ export class TermPrinter {
     const own = new TermPrinter(this.#list, this.#tables);
     const printed = terms.map((each) => own.exact(each));
     need(own.unusual.length === 0, 'a join or subquery depends on values that the database may read in another way');
+    for (const [key, column] of [...own.columns, ...own.innerColumns]) this.innerColumns.set(key, column);
     return printed.length > 0 ? sql.join(printed, ' AND ') : allOf([]);
   }
 }
