@@ -166,7 +166,7 @@ function realPathOf(path: string): string | undefined {
 }
 
 /** The files that npm, pnpm and Yarn write last when they install packages. */
-const receipts = ['.package-lock.json', '.modules.yaml', '.yarn-integrity', '.yarn-state.yml'];
+const receipts = ['.package-lock.json', '.modules.yaml', '.yarn-integrity', '.yarn-state.yml', '../.pnp.cjs'];
 
 /** The files that change when packages are installed for a module. */
 function receiptsFor(path: string): string[] {

@@ -69,9 +69,11 @@ export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): 
  */
 export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
   if (isPipe(path)) throw badUsage(`${path} is a pipe, and a backup is read several times. Write it to a file first.`);
-  await using file = await open(path).catch((cause: NodeJS.ErrnoException) => {
+  const file = await open(path).catch((cause: NodeJS.ErrnoException) => {
     throw badUsage(`${path} cannot be read: ${cause.code}.`);
   });
+  // Under Yarn's Plug'n'Play, a handle is not disposable itself.
+  await using _closing = { [Symbol.asyncDispose]: () => file.close() };
   const damaged = badUsage(`${path} is cut off or damaged. Use another backup.`);
   if ((await file.stat()).isDirectory()) throw badUsage(`${path} is a directory, not a file of muster actors export.`);
   const hash = createHash('sha256');
