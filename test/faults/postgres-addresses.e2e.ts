@@ -3,6 +3,7 @@ import { join, relative } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { postgresLogs } from '@muster/log/postgres';
+import { rounds } from '@muster/rexi/testing';
 import { closing } from '@muster/rigs/cleanup';
 import { HostedPooler } from '@muster/rigs/hosted-pooler';
 import { holding, lacksPgBouncer, sql, startPgBouncer, startPostgres, untilWaiting } from '@muster/rigs/postgres';
@@ -98,8 +99,10 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
       await expectAllToWork();
     });
 
-    it.each([0, 1])('that of PgBouncer, with server_reset_query_always = %i', async (resets) => {
-      const bouncer = await startPgBouncer(server, [`server_reset_query_always = ${resets}`]);
+    // The last is PgBouncer's default, and makes the first write wait. So it is left to the long tier.
+    const pooled = ['server_reset_query_always = 0', 'server_reset_query_always = 1', 'server_login_retry = 15'];
+    it.each(pooled.slice(0, rounds(3, 2)))('that of PgBouncer, with %s', async (setting) => {
+      const bouncer = await startPgBouncer(server, [setting]);
       onTestFinished(() => bouncer.stop());
       use(bouncer.url);
       await expect(read('SELECT 1')).rejects.toThrow('does not exist');

@@ -66,10 +66,11 @@ export interface Session {
   readonly parameters: ReadonlyMap<string, string>;
 }
 
-export async function openSession(address: Address): Promise<Session> {
+/** `timeout`: milliseconds for connecting. */
+export async function openSession(address: Address, timeout = 10_000): Promise<Session> {
   // Executors of other databases need not load TLS.
   const { connectClient, loadClient, newClient } = await import('@muster/backends/postgres');
-  const config = { connectionTimeoutMillis: 10_000, keepAlive: true, fallback_application_name: 'muster/sql' };
+  const config = { connectionTimeoutMillis: timeout, keepAlive: true, fallback_application_name: 'muster/sql' };
   const client = newClient(await loadClient('postgres adapter'), address, config);
   const parameters = new Map<string, string>();
   client.connection.on('parameterStatus', (said: { parameterName: string; parameterValue: string }) =>

@@ -69,7 +69,10 @@ export function postgres(options: PostgresOptions): Database {
     isBusy: (error) => isAway(error) || [codes.tooManyClients, ...codes.duplicates].includes(codeOf(error)),
     async open(replica, access) {
       const place = placeOf(options, replica);
-      const open = async (): Promise<Connection> => connectionOf(await openSession(place), access, options.timeZone);
+      // After PgBouncer has found a database missing, it holds logins for 15 s, also that of the writer who has created it.
+      const timeout = access === 'write' ? busyTimeout : undefined;
+      const open = async (): Promise<Connection> =>
+        connectionOf(await openSession(place, timeout), access, options.timeZone);
       return connectWithinShare(partsOf(place.url).server, open).catch(async (error: unknown) => {
         if (access === 'read' || !isMissing(error)) throw error;
         await atServer(place, sql`CREATE DATABASE ${identifier(place.database)}`);
