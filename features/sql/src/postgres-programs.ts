@@ -35,6 +35,8 @@ export async function runProgram(
       // `pg_dump` asks for this level, which cannot change after a query.
       'BEGIN ISOLATION LEVEL REPEATABLE READ',
       ...watchClient.map((setting) => `SET LOCAL ${setting}`),
+      // The program's own BEGIN would put a warning into its errors.
+      'SET LOCAL client_min_messages = error',
       // Not every stored text can be converted to UTF-8.
       "SELECT set_config('client_encoding', getdatabaseencoding(), true)",
     ];
