@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, firstPrograms, root } from '../harness/pages.ts';
-import { forRegistry } from '../harness/registry.ts';
+import { forRegistry, withNewest } from '../harness/registry.ts';
 
 const lab = new Lab();
 afterAll(() => lab.close());
@@ -20,18 +20,28 @@ const noCompiler = {
 };
 
 /** npm installs and builds the last commit of the workspace for this, which takes minutes and a package registry. */
-it('A project that has installed Muster from its Git URL, without a compiler, runs the first programs', () => {
+it('A project that has installed Muster from its Git URL, with the newest npm and no compiler, runs the first programs', async () => {
+  const newest = await withNewest('npm', lab.dir);
   const project = join(lab.dir, 'own');
   mkdirSync(project);
   const run = (command: string, ...args: string[]): string => {
     // npm may have its registry from the environment. Its clone is not built, even if this one is.
-    const forNpm = { ...process.env, ...lab.env, ...forRegistry, ...noCompiler, MUSTER_BUILT: undefined };
+    const forNpm = { ...process.env, ...lab.env, ...forRegistry, ...newest, ...noCompiler, MUSTER_BUILT: undefined };
     const env = command === 'npm' ? forNpm : lab.env;
     const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env, encoding: 'utf8' });
     expect(status, stderr).toBe(0);
     return stdout;
   };
-  run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(root).href}`, 'lmdb');
+  run(
+    'npm',
+    'install',
+    '--allow-git=root',
+    '--prefer-offline',
+    '--no-audit',
+    '--no-fund',
+    `git+${pathToFileURL(root).href}`,
+    'lmdb',
+  );
   for (const { page, file, prints } of firstPrograms()) {
     copyPrograms(page, project);
     expect(run(process.execPath, file)).toBe(`${prints.join('\n')}\n`);
