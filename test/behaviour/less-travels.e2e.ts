@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { rounds } from '@muster/rexi/testing';
-import { lacksPostgres } from '@muster/rigs/postgres';
+import { lacksIcu, lacksPostgres } from '@muster/rigs/postgres';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Dice } from '../harness/random-statements.ts';
 import { expectSame, Shop } from '../harness/shop.ts';
@@ -350,21 +350,24 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
       expect((await planOf(shop, `SELECT count(*) FROM shops WHERE ${filter}`)).text).not.toContain('in the database');
   });
 
-  it('refuses to order groups against their collation, unless the caller chooses an order', async () => {
-    const name = 'name COLLATE "en-US-x-icu"';
-    const refusal = /cannot be ordered or compared by the column "name"/;
-    for (const selection of [{ orderBy: [0] }, { limit: 2 }, { where: [[0, '>', 'b']] }] as const) {
-      await expect(shop.cluster.reduce('names', name, selection)).rejects.toThrow(refusal);
-      await expect(shop.cluster.groups('names', name, selection).toArray()).rejects.toThrow(refusal);
-    }
-    expect(await shop.cluster.reduce('names', name, { orderBy: ['n'], limit: 2 })).toHaveLength(2);
-    expect(await shop.cluster.reduce('names', name, { where: [[0, '=', 'ada']] })).toHaveLength(1);
-    const last = async (column: string, order: object) =>
-      shop.cluster.reduce('names', column, {
-        orderBy: [{ field: 0, direction: 'desc', nulls: 'last', ...order }],
-        limit: 1,
-      });
-    expect(await last(name, { compare: 'locale' })).toMatchObject([{ key: ['Zoe'] }]);
-    expect(await last('name COLLATE "C"', {})).toMatchObject([{ key: ['Émile'] }]);
-  });
+  it.skipIf(lacksIcu())(
+    'refuses to order groups against their collation, unless the caller chooses an order',
+    async () => {
+      const name = 'name COLLATE "en-US-x-icu"';
+      const refusal = /cannot be ordered or compared by the column "name"/;
+      for (const selection of [{ orderBy: [0] }, { limit: 2 }, { where: [[0, '>', 'b']] }] as const) {
+        await expect(shop.cluster.reduce('names', name, selection)).rejects.toThrow(refusal);
+        await expect(shop.cluster.groups('names', name, selection).toArray()).rejects.toThrow(refusal);
+      }
+      expect(await shop.cluster.reduce('names', name, { orderBy: ['n'], limit: 2 })).toHaveLength(2);
+      expect(await shop.cluster.reduce('names', name, { where: [[0, '=', 'ada']] })).toHaveLength(1);
+      const last = async (column: string, order: object) =>
+        shop.cluster.reduce('names', column, {
+          orderBy: [{ field: 0, direction: 'desc', nulls: 'last', ...order }],
+          limit: 1,
+        });
+      expect(await last(name, { compare: 'locale' })).toMatchObject([{ key: ['Zoe'] }]);
+      expect(await last('name COLLATE "C"', {})).toMatchObject([{ key: ['Émile'] }]);
+    },
+  );
 });

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { type Cluster } from 'muster';
 import { rebalance } from '@muster/coordinator';
 import { rounds } from '@muster/rexi/testing';
-import { lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
+import { lacksIcu, lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';
 import fc from 'fast-check';
 import { duckdb, postgres, sqlite } from 'muster/sql';
@@ -59,7 +59,7 @@ const dialects = {
   postgres: {
     db: postgres({ url: undefined }),
     caseless: 'caseless',
-    counted: `CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+    counted: `CREATE COLLATION caseless ${lacksIcu() ? 'FROM "C"' : "(provider = icu, locale = 'und-u-ks-level2', deterministic = false)"};
       CREATE TABLE notes (id bigserial PRIMARY KEY, word text)`,
     failsLate: `${numbers(999)} SELECT 1 / (999 - i) AS x FROM n`,
   },
@@ -153,7 +153,7 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
             'timezone=Asia/Kolkata',
             'datestyle=German',
           ]);
-        const env = { DATABASE: kind, DATABASE_URL: server?.url, TZ: 'America/Lima' };
+        const env = { PATH: process.env['PATH'], DATABASE: kind, DATABASE_URL: server?.url, TZ: 'America/Lima' };
         const nodes = await lab.nodes(['a', 'b', 'c'], { jobs, env, args: ['--executors', '4'] });
         cluster = await lab.cluster(
           nodes.map(({ address }) => address),
@@ -289,7 +289,7 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
         expect(await grouped(`SELECT 1 AS k, ${measures} UNION ALL SELECT 1.0, ${measures}`)).toHaveLength(1);
       });
 
-      it('refuse a collation that the service cannot follow', async () => {
+      it.skipIf(kind === 'postgres' && lacksIcu())('refuse a collation that the service cannot follow', async () => {
         await expect(merged('SELECT * FROM people', ['name']).toArray()).rejects.toThrow(/"name" has a collation/);
         await expect(grouped('SELECT name AS k, 1 AS total, 1 AS least, 1 AS most FROM people')).rejects.toThrow(
           /"k" has a collation/,

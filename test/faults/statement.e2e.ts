@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { shardOf } from '@muster/coordinator';
 import { rounds } from '@muster/rexi/testing';
-import { lacksPostgres } from '@muster/rigs/postgres';
+import { lacksIcu, lacksPostgres } from '@muster/rigs/postgres';
 import { query, sql } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Asked, expectSame, jobs, type Options, Shop } from '../harness/shop.ts';
@@ -474,7 +474,7 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
     await expect(shop.rows('SELECT sum(price + 1) FROM timed')).rejects.toThrow('"price" of "timed"');
   });
 
-  it('reads its types as those of DuckDB', async () => {
+  it.skipIf(lacksIcu())('reads its types as those of DuckDB', async () => {
     const table = `CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false); CREATE TYPE mood AS ENUM ('sad', 'glad');
       CREATE TABLE odd (k int, name text COLLATE caseless, mood mood, tags text[], prices numeric(9, 2)[], span interval, made timestamptz, day date, data bytea, doc jsonb, paid bool)`;
     const rows = `INSERT INTO odd VALUES (1, 'a', 'sad', '{"a,b",NULL}', '{1.50}', '1 year -2 days 00:00:01.5', '2024-01-31 12:00+02', '2024-01-31', '\\x00ff', '{"a": 1}', true);
@@ -507,7 +507,7 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
     expect(await shop.rows('SELECT n FROM lax ORDER BY n DESC LIMIT 1')).toEqual([{ n: 1 }]);
   });
 
-  describe('with types and collations that DuckDB lacks', () => {
+  describe.skipIf(lacksIcu())('with types and collations that DuckDB lacks', () => {
     beforeAll(() =>
       shop.write(
         (at) => `CREATE EXTENSION citext; CREATE TYPE size AS ENUM ('small', 'large'); CREATE DOMAIN mail AS citext;

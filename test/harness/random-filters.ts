@@ -1,4 +1,5 @@
 // Awkward values of each type, and random conditions and expressions over them, for comparing databases with DuckDB.
+import { lacksIcu } from '@muster/rigs/postgres';
 import type { Dice } from './random-statements.ts';
 
 const listed = (text: string): string[] => text.split(' | ');
@@ -94,7 +95,7 @@ export function samplesFor(kind: string): Sample[] {
   return [
     ...shared,
     { ...number('amount', '', '0 | 0.1 | 0.10 | 1.5 | 0.123456789'), types: ['numeric', 'DECIMAL(38, 9)'] },
-    text('spoken', 'text COLLATE "en-US-x-icu"', words),
+    text('spoken', lacksIcu() ? 'text' : 'text COLLATE "en-US-x-icu"', words),
     text('padded', 'char(6)', words),
     text('blind', 'citext'),
     time('seen', 'timestamptz', [...times, ...shifted, ...endless]),

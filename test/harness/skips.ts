@@ -6,6 +6,8 @@ interface Skip {
   readonly reason: string;
 }
 
+const noIcu = 'PostgreSQL 14 of conda-forge lacks ICU; CI runs this test on the other versions';
+
 /** Any other skip fails the run there. */
 export const skips: readonly Skip[] = [
   {
@@ -28,6 +30,10 @@ export const skips: readonly Skip[] = [
     test: 'jobs in TypeScript that Node cannot run',
     reason: 'newer versions of Node run TypeScript; CI runs this test on Node 20',
   },
+  { file: 'test/behaviour/less-travels.e2e.ts', test: 'against their collation', reason: noIcu },
+  { file: 'test/faults/sql.e2e.ts', test: 'refuse a collation', reason: noIcu },
+  { file: 'test/faults/statement.e2e.ts', test: 'reads its types as those of DuckDB', reason: noIcu },
+  { file: 'test/faults/statement.e2e.ts', test: 'types and collations that DuckDB lacks', reason: noIcu },
 ];
 
 const [both, windows] = [['macos', 'windows'], ['windows']] as const;

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -10,6 +10,10 @@ import { freePort, lacks, newFolder, poll, start, stateOf, type TestServer } fro
 
 export const lacksPostgres = (): boolean => lacks(find('postgres'), 'apt-get install postgresql');
 export const lacksPgBouncer = (): boolean => lacksPostgres() || lacks(find('pgbouncer'), 'apt-get install pgbouncer');
+
+/** Whether PostgreSQL was built without the collations of ICU, as version 14 of conda-forge is. */
+export const lacksIcu = (): boolean =>
+  !existsSync(find('postgres')) || !readFileSync(find('postgres')).includes('ucol_open');
 
 /** Runs SQL over a connection of its own, and returns the rows. */
 export async function sql<T extends object = Record<string, unknown>>(
