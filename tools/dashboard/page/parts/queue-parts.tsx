@@ -58,7 +58,7 @@ export function ScheduleTable({
   return (
     <Table
       rows={schedules}
-      keyOf={({ name }) => name}
+      keyOf={(_, index) => String(index)}
       columns={[
         { name: 'Schedule', cell: ({ name }) => <strong class="clamp">{name}</strong> },
         { name: 'Job', cell: ({ job }) => <a href={linkTo('queues', queue, { job })}>{job}</a> },

@@ -115,7 +115,7 @@ export class QueueHistory {
     const { stats, jobs } = glance;
     return {
       ...glance,
-      ...(stats?.inboxError !== undefined && { stats: { ...stats, inboxError: format(stats.inboxError) } }),
+      ...(stats && { stats: formattedStats(stats, format) }),
       jobs: jobs.map((job) => formatted(job, format, question.id === undefined ? maxListedError : Infinity)),
     };
   }
@@ -178,6 +178,16 @@ function problemOf({ name, inboxError, unserved, isPaused, renamedTo }: QueueInf
     `No node takes ${unserved.join(', ')} from the queue ${name}`,
     'If a job was renamed, say so in renamedJobs of the queue.',
   );
+}
+
+/** Schedules are often named after customers. */
+function formattedStats(stats: QueueStats, format: (message: string) => string): QueueStats {
+  const { inboxError, schedules } = stats;
+  return {
+    ...stats,
+    ...(inboxError !== undefined && { inboxError: format(inboxError) }),
+    schedules: schedules.map((schedule) => ({ ...schedule, name: format(schedule.name) })),
+  };
 }
 
 /** Passes each text through `format`. It names the fields that it keeps, so that no other one gets past. */
