@@ -36,6 +36,17 @@ export function pageNumber(): number {
   return Number.isSafeInteger(page) && page > 1 ? page : 1;
 }
 
+/** Stands in for the rows of an empty page. `none`: the text if the whole list is empty. */
+export function NoRows({
+  total = 0,
+  none,
+}: {
+  readonly total: number | undefined;
+  readonly none: string;
+}): JSX.Element {
+  return <p class="empty">{total > 0 ? 'The list ends before this page.' : none}</p>;
+}
+
 /** Links to the neighbours of the current page. */
 export function Pager({ total, size }: PagerProps): JSX.Element | null {
   const page = pageNumber();

@@ -21,6 +21,8 @@ const stateWords: Readonly<Record<string, string>> = {
   dying: 'is being stopped',
 };
 
+const aboutQueued = 'A queued job starts again if it has attempts left. To end it, cancel it under Queues.';
+
 /** The view that lists the current jobs of the cluster. */
 export function Jobs(): JSX.Element {
   const search = filter('search');
@@ -79,7 +81,7 @@ function Kill({ ref, job, node, age }: JobInfo): JSX.Element {
       action="kill"
       fields={{ refs: [ref] }}
       title={`Kill ${job}?`}
-      effect={`It has run on ${node} for ${time(age)}. Its caller gets an error.`}
+      effect={`It has run on ${node} for ${time(age)}. Its caller gets an error. ${aboutQueued}`}
       button="Kill the job"
       hits={1}
       takesReason
@@ -104,7 +106,7 @@ function KillAll({ coordinator, jobs, more }: KillAllProps): JSX.Element {
       action="kill"
       fields={{ refs: jobs.map(({ ref }) => ref) }}
       title={`Kill the listed jobs of ${jobs[0]?.name ?? coordinator}?`}
-      effect={`This kills ${many(jobs.length, 'job')} on ${many(nodes, 'node')}. The service itself continues${rest}.`}
+      effect={`This kills ${many(jobs.length, 'job')} on ${many(nodes, 'node')}. The service itself continues${rest}. ${aboutQueued}`}
       button={`Kill ${many(jobs.length, 'job')}`}
       hits={jobs.length}
       takesReason

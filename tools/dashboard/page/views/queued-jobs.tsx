@@ -4,7 +4,7 @@ import type { JSX } from 'preact';
 import { jobStates } from '../../src/wire/actions.ts';
 import type { QueueOverview } from '../../src/wire/answers.ts';
 import { count, many } from '../format.ts';
-import { pageNumber, Pager, Search } from '../parts/filters.tsx';
+import { NoRows, pageNumber, Pager, Search } from '../parts/filters.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { BulkActions, PauseActions } from '../parts/queue-actions.tsx';
 import { JobTable, QueueMarks, ScheduleTable } from '../parts/queue-parts.tsx';
@@ -50,7 +50,9 @@ export function QueuedJobs({ queue }: { readonly queue: string }): JSX.Element {
           {many(total, thing)}, {isOfSchedules ? 'the next' : 'the newest'} first
         </p>
       )}
-      {asked.value && asked.isCurrent && rows.length === 0 && <p class="empty">There is no such {thing}.</p>}
+      {asked.value && asked.isCurrent && rows.length === 0 && (
+        <NoRows total={total} none={`There is no such ${thing}.`} />
+      )}
       {jobs.length > 0 && <JobTable queue={queue} jobs={jobs} />}
       {stats?.schedules[0] && <ScheduleTable queue={queue} schedules={stats.schedules} />}
       {total === undefined && jobs.length === pageSize && <p class="hint">Muster 0.6 lists only the newest jobs.</p>}

@@ -4,7 +4,7 @@ import type { RunInfo, RunPage } from '../../src/wire/runs.ts';
 import { runsPerPage, runStatuses } from '../../src/wire/runs.ts';
 import { count } from '../format.ts';
 import { Alone } from '../parts/alone.tsx';
-import { pageNumber, Pager, Search } from '../parts/filters.tsx';
+import { NoRows, pageNumber, Pager, Search } from '../parts/filters.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { Rest } from '../parts/listing.tsx';
 import { Table, type Column } from '../parts/table.tsx';
@@ -49,7 +49,7 @@ function RunList(): JSX.Element {
   return (
     <Frame title="Workflows" hint="The newest first." panel="runs" asked={asked} tools={tools}>
       <Alone what="workflows" />
-      {list?.length === 0 && <p class="empty">{none}</p>}
+      {list?.length === 0 && <NoRows total={total} none={none} />}
       {list?.[0] && <Table columns={columns} rows={list} keyOf={({ name }) => name} />}
       <Rest of={asked.value} />
       {list && <Pager total={total} size={runsPerPage} />}
