@@ -100,7 +100,10 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     child.signal('SIGKILL');
     await child.gone('the first service');
     const { url } = await startBrowsed(project, '');
-    const page = await open(`${url}#/runs`);
+    const page = await open(`${url}#/runs?page=9`);
+    await page.getByText('Page 9 of 2').waitFor();
+    expect.soft(await page.locator('.empty').textContent()).toBe('The list ends before this page.');
+    await page.getByRole('link', { name: 'First' }).click();
     await page.getByText('Page 1 of 2').waitFor();
     await page.getByRole('link', { name: 'Next' }).click();
     await expectRows(page, ['foreign failed', 'release-2 failed', 'release-1 failed']);
@@ -167,6 +170,14 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     expect.soft(await send('release-queued', 'pause')).toMatch(/^400 .*Cancel it instead/);
     expect.soft(await send('foreign', 'pause')).toMatch(/^400 .*lacks the steps/);
     expect.soft(await send('nothing', 'cancel')).toMatch(/^400 /);
+    expect.soft(await page.locator('a[href^="#/queues/work?id="]').count()).toBe(1);
+    await page.goto(`${url}#/jobs`);
+    await page
+      .getByRole('link', { name: /^queues-/ })
+      .first()
+      .click();
+    await page.getByRole('button', { name: 'Kill all' }).click();
+    expect.soft(await page.getByRole('dialog').textContent()).toContain('A queued job starts again');
 
     project.write('call');
     await project.read('called');

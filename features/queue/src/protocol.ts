@@ -332,7 +332,8 @@ export type Question =
 export type Outcome =
   /** `error`: why the result is not that of the job. */
   | { readonly is: 'completed'; readonly result: Uint8Array | string; readonly error?: AttemptError }
-  | { readonly is: 'failed'; readonly error: AttemptError; readonly isFinal?: boolean }
+  /** `isCancelled`, which 0.6 ignores: the error says that the job's workflow was cancelled. */
+  | { readonly is: 'failed'; readonly error: AttemptError; readonly isFinal?: boolean; readonly isCancelled?: boolean }
   | { readonly is: 'crashed'; readonly error: AttemptError }
   /** The job has asked for it. */
   | { readonly is: 'later'; readonly ms: number; readonly holds?: 'key' | 'queue' }

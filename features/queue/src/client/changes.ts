@@ -33,20 +33,21 @@ export async function changeJobs(
   selected: readonly SelectedJob[],
 ): Promise<number> {
   const present = await Promise.all(selected.map(([id]) => queue.ask<PackedInfo | undefined>({ op: 'get', id })));
-  const jobs = selected.filter(([, time], index) => present[index]?.state === state && timeOf(present[index]) === time);
-  const ids = jobs.map(([id]) => id);
-  if (change === 'remove') return queue.ask({ op: 'remove-all', ids, state });
+  const jobs = present.filter(
+    (job, index): job is PackedInfo => job?.state === state && timeOf(job) === selected[index]?.[1],
+  );
+  if (change === 'remove') return queue.removeIf(jobs, state);
   if (change === 'retry') {
-    await queue.ask({ op: 'retry', jobs });
+    await queue.ask({ op: 'retry', jobs: jobs.map((job) => [job.id, timeOf(job)]) });
     return jobs.length;
   }
   const changed = await Promise.all(
-    ids.map((id) => (change === 'cancel' ? cancel(queue, id, state) : queue.runNow(id))),
+    jobs.map(({ id }) => (change === 'cancel' ? cancel(queue, id, state) : queue.runNow(id))),
   );
   return changed.filter(Boolean).length;
 }
 
 async function cancel(queue: Queue, id: string, state: JobState): Promise<boolean> {
   if (state === 'running') return queue.cancel(id);
-  return (await queue.ask<PackedInfo | undefined>({ op: 'cancel', id, state }))?.state === 'cancelled';
+  return (await queue.requestCancel(id, state))?.state === 'cancelled';
 }

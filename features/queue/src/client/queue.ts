@@ -70,6 +70,9 @@ export interface QueueHandleOptions {
 /** A number stands for its string. */
 type JobId = string | number | bigint;
 
+/** `addedAt` tells a job from a later one with its id. */
+type JobRef = Pick<JobSummary, 'id' | 'addedAt'>;
+
 /** Options of `add`. */
 export interface AddOptions extends JobOptions {
   /** The job's id. While the queue keeps a job with it, none is added. A number stands for its string. Default: a random one. */
@@ -318,13 +321,32 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
    * Returns whether the job is cancelled: false if it is unknown, or has completed or failed first.
    */
   async cancel(id: JobId): Promise<boolean> {
-    const packed = await this.#ask<PackedInfo | undefined>({ op: 'cancel', id: checkedId(id) });
-    const ended = packed?.state === 'running' ? await this.#finished(packed.id, {}) : packed;
-    if (ended?.state !== 'cancelled') return false;
+    const job = await this.requestCancel(checkedId(id));
+    if (job?.state !== 'running') return job?.state === 'cancelled';
+    const { state } = await this.#finished(job.id, {});
+    if (state === 'cancelled') await this.#cancelWorkflows([job]);
+    return state === 'cancelled';
+  }
+
+  /**
+   * Like `cancel`, but resolves with the job as soon as the queue has recorded the request. The runner of a running job
+   * cancels its workflows. With `state`: only if the job still has it. @internal
+   */
+  async requestCancel(id: string, state?: JobState): Promise<PackedInfo | undefined> {
+    const job = await this.#ask<PackedInfo | undefined>({ op: 'cancel', id, ...(state && { state }) });
+    if (job?.state === 'cancelled' && job.attempts.length > 0) await this.#cancelWorkflows([job]);
+    return job;
+  }
+
+  async #cancelWorkflows(jobs: readonly JobRef[]): Promise<void> {
     const { host } = this.#link;
-    if (packed?.attempts.length !== 0 && host.hasWorkflows?.() === true)
-      await cancelWorkflows(host, this.name, ended.id);
-    return true;
+    if (host.hasWorkflows?.() === true) await cancelWorkflows(host, this.name, jobs);
+  }
+
+  /** Undefined: this very job is gone. @internal */
+  async find({ id, addedAt }: JobRef): Promise<JobSummary | undefined> {
+    const job = await this.#ask<PackedInfo | undefined>({ op: 'get', id });
+    return job?.addedAt === addedAt ? job : undefined;
   }
 
   /** Gives a failed or cancelled job all its attempts again. Returns false if there is no such job. */
@@ -354,6 +376,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
 
   /**
    * Removes all jobs of a state, or only those of one `job` or `key`, or from `before` a time. Returns how many.
+   * The workflows of unfinished jobs are cancelled.
    * @example
    * await queue.removeAll({ state: 'delayed', key: customer });
    */
@@ -361,13 +384,19 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     const rules = { ...filterRules, state: removable, before: addRules.at };
     checkWithin(filter ?? {}, rules, { of: 'removeAll', within: '', needed: ['state'] });
     const { before, ...listed } = filter;
-    const ids: string[] = [];
+    const jobs: JobRef[] = [];
     // From the newest, so that the list ends although further jobs come.
     for await (const { id, addedAt, endedAt = addedAt } of this.list({ ...listed, newest: true }))
-      if (endedAt < (before?.getTime() ?? Infinity)) ids.push(id);
+      if (endedAt < (before?.getTime() ?? Infinity)) jobs.push({ id, addedAt });
     let count = 0;
-    while (ids.length > 0)
-      count += await this.#ask<number>({ op: 'remove-all', ids: ids.splice(-1_000), state: filter.state });
+    while (jobs.length > 0) count += await this.removeIf(jobs.splice(-1_000), filter.state);
+    return count;
+  }
+
+  /** Removes those of the jobs that still have `state`. Returns how many are gone. @internal */
+  async removeIf(jobs: readonly JobRef[], state: JobState): Promise<number> {
+    const count = await this.#ask<number>({ op: 'remove-all', ids: jobs.map(({ id }) => id), state });
+    if (state === 'waiting' || state === 'delayed') await this.#cancelWorkflows(jobs);
     return count;
   }
 

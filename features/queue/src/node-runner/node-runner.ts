@@ -339,7 +339,8 @@ export class NodeRunner {
     const note = ({ ended }: WorkMessage, answer: WorkAnswer): WorkAnswer => {
       // No caller of `cancel` knows the children that were cancelled with its job.
       for (const { id, outcome } of ended)
-        if (outcome.is === 'interrupted' && hasWorkflows(cluster.nodes())) void cancelWorkflows(cluster, queue, id);
+        if (outcome.is === 'interrupted' && hasWorkflows(cluster.nodes()))
+          void cancelWorkflows(cluster, queue, [{ id }]);
       const { inboxError: why, parents } = answer;
       if (parents !== undefined && !isInquiring) {
         isInquiring = true;

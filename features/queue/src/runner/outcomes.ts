@@ -67,7 +67,8 @@ export function outcomeOfError(error: ClusterError): Outcome {
     stack: attemptError(cause).stack,
     ...(final === true && { final: true as const }),
   };
-  return { is: 'failed', error: kept, isFinal: final === true };
+  const isCancelled = final === true && kept.name === 'EngineError' && kept.code === 'cancelled';
+  return { is: 'failed', error: kept, isFinal: final === true, ...(isCancelled && { isCancelled }) };
 }
 
 /** Turns a line of `ctx.log` into what the queue keeps. */

@@ -430,7 +430,7 @@ export class Core {
   #nextState(job: Job, outcome: Outcome, now: number): Finished | number {
     if (outcome.is === 'completed') return 'completed';
     const { run, failures, crashes } = historyOf(job);
-    if (run?.isCancelled === true) return 'cancelled';
+    if (run?.isCancelled === true || (outcome.is === 'failed' && outcome.isCancelled === true)) return 'cancelled';
     // Later jobs of its key must not pass one that was refused. Its runner pauses, so it does not come back at once. A job that was only given
     // back has no delay, and keeps its position without a key too.
     const keepsPosition = outcome.is === 'refused' && (job.key !== undefined || outcome.ms === 0);

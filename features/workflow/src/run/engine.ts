@@ -409,7 +409,11 @@ export class Engine extends Run {
     const host = this.#job;
     const queued = status === 'running' && { isQueued: host?.isQueued === true };
     const job = host?.queued?.();
-    const origin = { ...command, ...queued, ...(job && { job: { queue: job.queue, id: job.id } }) };
+    const origin = {
+      ...command,
+      ...queued,
+      ...(job && { job: { queue: job.queue, id: job.id, addedAt: job.addedAt } }),
+    };
     const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...origin };
     return pauseBefore === undefined ? run : { ...run, pauseBefore };
   }

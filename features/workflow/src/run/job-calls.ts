@@ -179,7 +179,11 @@ export class JobCalls {
   }
 
   #logFailure(from: LineReader, error: FailureText, isRepeated: boolean = false): void {
-    const { message, code, stack, todo, details, cause, output } = error;
+    const { message, code, stack, todo, details, cause, output, later } = error;
+    const advice =
+      later === undefined
+        ? 'Remove the cause, and execute the run again: it continues here.'
+        : 'If a queued job executes the run, its next attempt continues here. Otherwise, execute the run again.';
     const fields = Object.entries({ code, details, cause, output, stack }).filter(([, text = '']) => text !== '');
     this.#log([
       from.placed({
@@ -188,7 +192,7 @@ export class JobCalls {
         level: 'error',
         message,
         fields: Object.fromEntries(fields),
-        todo: todo ?? 'Remove the cause, and execute the run again: it continues here.',
+        todo: todo ?? advice,
         ...(isRepeated && repeated),
       }),
     ]);

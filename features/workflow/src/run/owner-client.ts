@@ -29,7 +29,7 @@ export interface ActorLike {
 /** A handle with which the owner of a run can be addressed: a cluster, or a job's handle on it. */
 export interface WithActors {
   actor(kind: string, key: string): ActorLike;
-  queue?(name: string): { cancel(id: string): Promise<unknown> };
+  queue?(name: string): object;
   nodes?(): readonly Pick<NodeInfo, 'name' | 'state' | 'trouble' | 'release'>[];
 }
 

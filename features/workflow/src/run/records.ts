@@ -126,8 +126,8 @@ export interface ListedRun {
   readonly pauseBefore?: string | undefined;
   /** While it is `running`: whether a queued job executes it, and so continues it after an interruption. Earlier releases do not say that. */
   readonly isQueued?: boolean;
-  /** The queued job that has executed it. Retrying that continues it. */
-  readonly job?: { readonly queue: string; readonly id: string };
+  /** The queued job that has executed it. Retrying that continues it. `addedAt` tells it from a later one with its id. */
+  readonly job?: { readonly queue: string; readonly id: string; readonly addedAt: number };
 }
 
 /** Work that has to be done before the run can continue. */

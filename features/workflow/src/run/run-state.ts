@@ -187,12 +187,13 @@ export class RunState {
   }
 
   /**
-   * The event that cancels an execution without its process. Only the entry says so. The status stays `running`, so that
-   * the next process, of any release, still waits for that one and its jobs.
+   * The event that cancels a run without its process. If it was interrupted, only the entry says so. The status stays
+   * `running`, so that the next process, of any release, still waits for that one and its jobs.
    */
   cancelled(name: string, time: number): RunEvent {
     const { isQueued: _, ...listed } = this.#listed ?? { name, by: this.#by, isQueued: false };
-    return { is: 'status', status: 'running', mayRun: this.#mayRun, listed: { ...listed, status: 'cancelled', time } };
+    const status = this.#status === 'running' ? 'running' : 'cancelled';
+    return { is: 'status', status, mayRun: this.#mayRun, listed: { ...listed, status: 'cancelled', time } };
   }
 
   /** A copy of the document for a dry run, as it would be if only the first `kept` checkpoints stayed. */

@@ -26,6 +26,12 @@ export interface RunOptions {
   readonly clock?: Clock | undefined;
 }
 
+/** The internal methods of a queue's handle with which a run cancels its job. */
+interface JobQueue {
+  find(job: ListedRun['job']): Promise<{ readonly endedAt: number | undefined } | undefined>;
+  requestCancel(id: string): Promise<unknown>;
+}
+
 /** The key of the owner that lists all runs. No run can have this name. */
 export const listKey = '*';
 
@@ -201,24 +207,33 @@ export class Run {
   }
 
   /**
-   * Asks the process that executes the run to cancel it. An interrupted run is cancelled at once, and so is the queued job
-   * that would continue it. @throws EngineError `bad_options` if it is not running
+   * Asks the process that executes the run to cancel it. A run that is interrupted, or waits for the next attempt of its
+   * queued job, is cancelled at once, and so is that job. @throws EngineError `bad_options` if there is nothing to cancel
    */
   async cancel(): Promise<void> {
-    const entry = (await this.client.value('order', { is: 'cancel' } satisfies Command)) as ListedRun | undefined;
+    const { isHeld, status, listed } = await this.overview();
+    // The job comes first, since it could begin the run again.
+    const hadJob = !isHeld && status !== 'completed' && (await this.#cancelJob(listed?.job));
+    const entry = await (hadJob
+      ? this.client.value('jobCancelled', listed)
+      : this.client.value('order', { is: 'cancel' } satisfies Command));
     if (entry === undefined) return;
-    const listed = new OwnerClient(this.#cluster, listKey, this.clock).value('list', entry);
-    await Promise.all([
-      this.#cancelJob(entry),
-      within(listed, { ms: listMs, clock: this.clock }).catch(() => undefined),
-    ]);
+    const relisted = new OwnerClient(this.#cluster, listKey, this.clock).value('list', entry);
+    await within(relisted, { ms: listMs, clock: this.clock }).catch(() => undefined);
   }
 
-  async #cancelJob({ job }: ListedRun): Promise<void> {
+  /** Returns whether the job was unfinished. Does not wait for its end, which takes a whole lease if its node is dead. */
+  async #cancelJob(job: ListedRun['job']): Promise<boolean> {
+    if (job === undefined) return false;
     try {
-      if (job !== undefined) await this.#cluster.queue?.(job.queue).cancel(job.id);
+      const queue = this.#cluster.queue?.(job.queue) as JobQueue | undefined;
+      const found = await queue?.find(job);
+      if (found === undefined || found.endedAt !== undefined) return false;
+      await queue?.requestCancel(job.id);
+      return true;
     } catch (error) {
       if (propertyOf(error, 'code') !== 'unknown_queue') throw error;
+      return false;
     }
   }
 

@@ -259,11 +259,12 @@ export const runs: Actor = ownActor({
         return undefined;
       }),
 
-    /** From a queue: the job of the execution with this entry is cancelled. Answers with the present entry. */
-    async jobCancelled({ name, state }: LiveRun, entry: ListedRun, ctx: Context) {
-      if (isDeepStrictEqual(state.listed, entry)) ctx.record(state.cancelled(name, wallClock()));
-      return state.listed;
-    },
+    /** The queued job of the execution with this entry is cancelled. Answers with the present entry. */
+    jobCancelled: async ({ name, state }: LiveRun, entry: ListedRun, ctx: Context) =>
+      reply(() => {
+        if (isDeepStrictEqual(state.listed, entry)) ctx.record(state.cancelled(name, wallClock()));
+        return state.listed;
+      }),
 
     overview: (run: LiveRun) => reply(() => run.overview()),
 
@@ -301,7 +302,7 @@ export const runs: Actor = ownActor({
       }
     },
 
-    /** `list`, `relist`, `unlist`, `runs` and `ofJob` are for the instance that lists all runs. */
+    /** `list`, `relist`, `unlist`, `runs` and `ofJobs` are for the instance that lists all runs. */
     list: async (_run: LiveRun, run: ListedRun, ctx: Context) => reply(() => ctx.record({ is: 'listed', run })),
     /** Like `list`, but only in the place of `from`, or of nothing. */
     async relist({ state }: LiveRun, { from, to }: { from?: ListedRun; to: ListedRun }, ctx: Context) {
@@ -314,10 +315,14 @@ export const runs: Actor = ownActor({
         return run !== undefined;
       }),
     runs: (run: LiveRun) => reply(() => [...run.state.runs.values()]),
-    ofJob: ({ state }: LiveRun, { queue, id }: { queue: string; id: string }) =>
-      [...state.runs.values()].filter(
-        ({ status, job }) => status === 'running' && job?.id === id && job.queue === queue,
-      ),
+    /** The runs that these jobs would continue. */
+    ofJobs: ({ state }: LiveRun, { queue, ids }: { queue: string; ids: readonly string[] }) => {
+      const wanted = new Set(ids);
+      return [...state.runs.values()].filter(
+        ({ status, job }) =>
+          status !== 'completed' && status !== 'cancelled' && job?.queue === queue && wanted.has(job.id),
+      );
+    },
 
     /** With these two, a service finds the runs that nobody continues. The first is for the list. */
     running: (run: LiveRun) => [...run.state.runs.values()].filter(({ status }) => status === 'running'),

@@ -1,6 +1,6 @@
 // The view of one workflow: its steps with their errors, and the buttons that pause, cancel and resume it.
 import type { JSX } from 'preact';
-import type { RunDetails, RunError, RunInfo, StepInfo } from '../../src/wire/runs.ts';
+import type { RunDetails, RunError, RunInfo, RunJob, StepInfo } from '../../src/wire/runs.ts';
 import { Alone } from '../parts/alone.tsx';
 import { Action } from '../parts/dialog.tsx';
 import { Frame } from '../parts/frame.tsx';
@@ -31,7 +31,7 @@ export function RunView({ name }: { readonly name: string }): JSX.Element {
             action="run"
             fields={{ run: name, op }}
             title={`${button} ${name}?`}
-            effect={effect}
+            effect={op === 'cancel' && run.job?.continues ? `${effect} Its queued job is cancelled too.` : effect}
             button={button}
             hits={1}
             whyNot={run.whyNot[op]}
@@ -43,6 +43,7 @@ export function RunView({ name }: { readonly name: string }): JSX.Element {
     <Frame title={name} hint={hint} asked={asked} tools={tools}>
       <Alone what="workflows" />
       {asked.value?.status === 'unknown' && <p class="empty">There is no workflow of this name.</p>}
+      {run?.job && <Job {...run.job} />}
       {run?.error && <Failure {...run.error} />}
       <ul class="steps">
         {run?.steps.map((step) => (
@@ -60,6 +61,19 @@ export function Status({ status, percent }: Pick<RunInfo, 'status' | 'percent'>)
       {status}
       {percent !== undefined && `, ${Math.floor(percent)} %`}
     </span>
+  );
+}
+
+function Job({ queue, id, state, continues }: RunJob): JSX.Element {
+  return (
+    <p>
+      Its job{' '}
+      <a class="long" href={linkTo('queues', queue, { id })}>
+        {id}
+      </a>{' '}
+      in the queue {queue} is {state}
+      {continues && state !== 'running' && ', and will continue it'}.
+    </p>
   );
 }
 

@@ -39,8 +39,8 @@ export interface ServiceCluster extends RequestEvents {
 const timeoutMs = 3_000;
 
 /** Returns the answer of an actor if it comes soon, so that an actor that cannot start does not block the page. */
-export function answerSoon<T>(answer: Promise<T>): Promise<T> {
-  return within(answer, { ms: timeoutMs, clock: systemClock }, () => {
-    throw new Error(`No answer within ${timeoutMs / 1_000} s.`);
+export function answerSoon<T>(answer: Promise<T>, ms: number = timeoutMs): Promise<T> {
+  return within(answer, { ms, clock: systemClock }, () => {
+    throw new Error(`No answer within ${ms / 1_000} s.`);
   });
 }

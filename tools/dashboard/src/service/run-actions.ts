@@ -1,7 +1,8 @@
 // Pauses, cancels and resumes workflows for an operator.
 import { badOptions } from '@muster/base';
-import { queuesAt } from '@muster/queue/client';
+import { queuesAt, type Queue } from '@muster/queue/client';
 import type { Engine, Overview } from '@muster/workflow';
+import type { RunJob } from '../wire/runs.ts';
 import type { ServiceCluster } from './cluster.ts';
 import { answerSoon } from './cluster.ts';
 
@@ -12,6 +13,9 @@ type Definition = Pick<Engine, 'run' | 'execute'>;
 
 /** How a workflow can be resumed, or why it cannot. `resume` returns a sentence about the result. */
 type Resumption = { readonly resume: () => Promise<string> } | { readonly whyNot: string };
+
+/** A cancel may wait for the queue, and twice for the list of workflows, which it can do without. */
+const actionMs = 15_000;
 
 /** Returns a sentence about the result. @throws ClusterError `bad_options`; EngineError */
 export async function actOnRun(
@@ -26,13 +30,13 @@ export async function actOnRun(
   const overview = await answerSoon(run.overview());
   if (overview.status === 'unknown') throw badOptions(`There is no workflow "${name}".`);
   if (op === 'resume') {
-    const resumption = await resumptionOf(cluster, workflows, overview);
+    const resumption = await resumptionOf(cluster, workflows, overview, await jobOf(cluster, overview));
     if ('whyNot' in resumption) throw badOptions(resumption.whyNot);
     return resumption.resume();
   }
   const whyNot = op === 'pause' && (await whyNoPause(workflows, overview));
   if (whyNot) throw badOptions(whyNot);
-  await answerSoon(run[op]());
+  await answerSoon(run[op](), actionMs);
   return op === 'pause' ? `${name} pauses when its running steps are completed.` : `${name} is being cancelled.`;
 }
 
@@ -48,16 +52,26 @@ export async function whyNoPause(
   return 'The dashboard lacks the steps of this workflow, so it could not resume it. Give it the option workflows.';
 }
 
+/** Undefined: no queued job has executed the workflow, or that job is removed. */
+export async function jobOf(cluster: ServiceCluster, { status, listed }: Overview): Promise<RunJob | undefined> {
+  const job = listed?.job;
+  if (job === undefined || !queuesAt(cluster.nodes()).includes(job.queue)) return undefined;
+  const found = await (cluster.queue(job.queue, { timeout: 3_000 }) as Queue).find(job);
+  if (found === undefined) return undefined;
+  const continues = found.endedAt === undefined && status !== 'completed';
+  return { queue: job.queue, id: job.id, state: found.state, continues };
+}
+
 /** The queued job that has executed a workflow comes first: it outlives this process, and may have more to do afterwards. */
 export async function resumptionOf(
   cluster: ServiceCluster,
   workflows: Workflows | undefined,
   { name, status, isHeld, listed }: Overview,
+  job: RunJob | undefined,
 ): Promise<Resumption> {
   if (status === 'completed') return { whyNot: 'This workflow is completed.' };
   if (isHeld) return { whyNot: 'A process executes this workflow.' };
-  const byJob = listed?.job && (await resumptionByJob(cluster, listed.job));
-  if (byJob !== undefined) return byJob;
+  if (job !== undefined && job.state !== 'completed') return resumptionByJob(cluster, job);
   const engine = await workflows?.(name);
   if (engine === undefined) {
     const where = listed?.command === undefined ? 'execute it where it is defined' : `run: muster runs resume ${name}`;
@@ -74,17 +88,9 @@ export async function resumptionOf(
   return { resume };
 }
 
-/** Undefined: the job is completed or removed. */
-async function resumptionByJob(
-  cluster: ServiceCluster,
-  { queue: name, id }: { readonly queue: string; readonly id: string },
-): Promise<Resumption | undefined> {
-  if (!queuesAt(cluster.nodes()).includes(name)) return undefined;
+function resumptionByJob(cluster: ServiceCluster, { queue: name, id, state, continues }: RunJob): Resumption {
+  if (continues) return { whyNot: `Its job ${id} in the queue ${name} is ${state}, and continues it.` };
   const queue = cluster.queue(name, { timeout: 3_000 });
-  const state = (await queue.get(id))?.state;
-  if (state === undefined || state === 'completed') return undefined;
-  if (state !== 'failed' && state !== 'cancelled')
-    return { whyNot: `Its job ${id} in the queue ${name} is ${state}, and continues it.` };
   const resume = async (): Promise<string> =>
     (await queue.retry(id)) ? `Its job in the queue ${name} is retried.` : 'Its job was retried or removed before.';
   return { resume };

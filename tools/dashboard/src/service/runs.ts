@@ -6,7 +6,7 @@ import { runsPerPage } from '../wire/runs.ts';
 import type { ServiceCluster } from './cluster.ts';
 import { answerSoon } from './cluster.ts';
 import type { Workflows } from './run-actions.ts';
-import { resumptionOf, whyNoPause } from './run-actions.ts';
+import { jobOf, resumptionOf, whyNoPause } from './run-actions.ts';
 import { stepsOf } from './run-steps.ts';
 
 interface Asked {
@@ -17,6 +17,9 @@ interface Asked {
   readonly showJobData: boolean;
 }
 
+/** The list cannot tell interrupted workflows from running ones. The owners of this many of the oldest are asked for the counts. */
+const maxChecked = 200;
+
 /** A page of workflows, the newest first. Only the owners of running ones are asked, so a look loads no other. */
 export async function runPage(
   { cluster, now }: Pick<Asked, 'cluster' | 'now'>,
@@ -26,19 +29,27 @@ export async function runPage(
   const wanted = query.get('status') || undefined;
   const start = runsPerPage * Math.max(0, (Number(query.get('page')) || 1) - 1);
   const named = (cluster ? await allRuns(cluster) : []).filter(({ name }) => name.toLowerCase().includes(search));
-  const counts = new Map<string, number>();
-  for (const { status } of named) counts.set(status, (counts.get(status) ?? 0) + 1);
-  const found = named.filter(({ status }) => status === (wanted ?? status)).sort((a, b) => b.time - a.time);
+  named.sort((a, b) => b.time - a.time);
   const missing: { node: string; why: string }[] = [];
-  const present = async ({ name, status, by, time }: ListedRun): Promise<RunInfo> => {
+  const checked = new Map<string, RunInfo>();
+  const check = async ({ name, status, by, time }: ListedRun): Promise<void> => {
+    if (cluster === undefined || status !== 'running' || checked.has(name)) return;
     try {
-      if (cluster && status === 'running') return { ...infoOf(await overviewOf(cluster, name)), time };
+      checked.set(name, { ...infoOf(await overviewOf(cluster, name)), time });
     } catch (error) {
+      checked.set(name, { name, status, by, time });
       missing.push({ node: `the present status of ${name}`, why: messageOf(error) });
     }
-    return { name, status, by, time };
   };
-  const list = await Promise.all(found.slice(start, start + runsPerPage).map(present));
+  const present = ({ name, status, by, time }: ListedRun): RunInfo => checked.get(name) ?? { name, status, by, time };
+  const running = named.filter(({ status }) => status === 'running');
+  await Promise.all(running.slice(-maxChecked).map(check));
+  const counts = new Map<string, number>();
+  for (const { status } of named.map(present)) counts.set(status, (counts.get(status) ?? 0) + 1);
+  const found = named.filter((run) => wanted === undefined || present(run).status === wanted);
+  const page = found.slice(start, start + runsPerPage);
+  await Promise.all(page.map(check));
+  const list = page.map(present);
   return { now: Math.round(now()), list, more: 0, missing, total: found.length, counts: Object.fromEntries(counts) };
 }
 
@@ -55,16 +66,20 @@ export async function runDetails(asked: Asked, query: URLSearchParams): Promise<
   });
   if (overview === undefined || overview.status === 'unknown') return unknown;
   const errors = await answerSoon(new Run(cluster, { run: name }).errors());
-  const resumption = await resumptionOf(cluster, workflows, overview).catch((error: unknown) => ({
-    whyNot: format(messageOf(error)),
-  }));
-  const idle = overview.isHeld ? undefined : 'No process executes this workflow, so there is nothing to stop.';
+  // The steps are shown also if the queue does not answer.
+  const asking = jobOf(cluster, overview);
+  const job = await asking.catch(() => undefined);
+  const resumption = await asking
+    .then(() => resumptionOf(cluster, workflows, overview, job))
+    .catch((error: unknown) => ({ whyNot: format(messageOf(error)) }));
+  const { isHeld, status } = overview;
+  const isCancellable = isHeld || status === 'running' || job?.continues === true;
   const whyNot = {
     pause: await whyNoPause(workflows, overview).catch((error: unknown) => format(messageOf(error))),
-    cancel: overview.status === 'running' ? undefined : idle,
+    cancel: isCancellable ? undefined : 'No process executes this workflow, and no job will continue it.',
     resume: 'whyNot' in resumption ? resumption.whyNot : undefined,
   };
-  return { ...infoOf(overview), ...stepsOf(overview, errors, asked), whyNot };
+  return { ...infoOf(overview), ...stepsOf(overview, errors, asked), job, whyNot };
 }
 
 async function allRuns(cluster: ServiceCluster): Promise<ListedRun[]> {

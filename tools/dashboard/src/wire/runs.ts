@@ -1,10 +1,11 @@
 // The server's answers about workflows.
+import type { JobState } from '@muster/queue';
 import type { Listed } from './answers.ts';
 
 export const runsPerPage = 50;
 
 /** The statuses by which the list can be filtered. */
-export const runStatuses = ['running', 'failed', 'paused', 'cancelled', 'completed'] as const;
+export const runStatuses = ['running', 'interrupted', 'failed', 'paused', 'cancelled', 'completed'] as const;
 
 export interface RunInfo {
   readonly name: string;
@@ -45,7 +46,17 @@ export interface RunError {
   readonly stack?: string | undefined;
 }
 
+/** The queued job that has executed a workflow. */
+export interface RunJob {
+  readonly queue: string;
+  readonly id: string;
+  readonly state: JobState;
+  /** It has not finished, and the workflow is not completed. */
+  readonly continues: boolean;
+}
+
 export interface RunDetails extends RunInfo {
+  readonly job?: RunJob | undefined;
   readonly steps: readonly StepInfo[];
   /** Why it has failed, if no step has, as in a rollback. */
   readonly error?: RunError | undefined;
