@@ -232,7 +232,7 @@ const jobs = (alias: string): string => `
 const service = (edition: number): string => `
   import { Cluster } from 'muster';
   import type * as jobs from './jobs';
-  export const cluster = await Cluster.start<typeof jobs>(new URL('./jobs.ts', import.meta.url));
+  export const cluster = await Cluster.start<typeof jobs>(new URL('./jobs.ts', import.meta.url), { dataDir: process.env.STATE });
   export async function thumbnail() {
     const job = await cluster.queue('uploads').jobs.thumbnail.add('${realPhoto}');
     return new Response(new Uint8Array(await job.result()), { headers: { edition: '${edition}' } });
@@ -313,8 +313,8 @@ class App {
     return this.#spawn([`node_modules/.bin/${this.#framework.program}`, ...words], this.project);
   }
 
-  serve(output: string, port: number): Child {
-    const env = { PORT: String(port), HOST: '127.0.0.1', HOSTNAME: '127.0.0.1' };
+  serve(output: string, port: number, state?: string): Child {
+    const env = { STATE: state, PORT: String(port), HOST: '127.0.0.1', HOSTNAME: '127.0.0.1' };
     return this.#spawn([this.#framework.server], output, env);
   }
 
@@ -365,9 +365,9 @@ async function build(app: App): Promise<void> {
   expect(existsSync(join(app.project, '.muster'))).toBe(false);
 }
 
-async function serveAndKill(app: App, output: string): Promise<void> {
+async function serveAndKill(app: App, output: string, state?: string): Promise<void> {
   const port = await freePort();
-  const server = app.serve(output, port);
+  const server = app.serve(output, port, state);
   await until('the cluster starts before any request', () => childrenOf(server.pid).length > 0, 120_000);
   await expectThumbnail(server, port, { width: 100, edition: 2 });
   const children = childrenOf(server.pid);
@@ -389,12 +389,14 @@ describe.each([svelteKit, ...current, ...current.map(newest)])('$name', (framewo
       const output = join(app.project, framework.output);
       const copy = join(app.dir, 'copy');
       cpSync(output, copy, { recursive: true, verbatimSymlinks: true });
+      // Some servers set NODE_ENV=production, where the default folder must exist.
+      mkdirSync(join(app.project, '.muster/state'), { recursive: true });
       await serveAndKill(app, output);
       expect(readdirSync(join(app.project, '.muster/state'))).toContain('n1');
 
       if (framework.needsPackages) renameSync(join(app.project, 'node_modules'), join(app.dir, 'node_modules'));
       rmSync(app.project, { recursive: true });
-      await serveAndKill(app, copy);
+      await serveAndKill(app, copy, join(app.dir, 'state'));
     },
   );
 });
