@@ -178,7 +178,10 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
       const logs = await closing(postgresLogs({ url: pooler.url, timeout: 2_000, report: () => {} }));
       pooler.refusals.count = Infinity;
       pooler.cut();
-      await expect(logs.open('late').append([Buffer.from('x')])).rejects.toThrow('Max client connections reached');
+      await expect(logs.open('late').append([Buffer.from('x')])).rejects.toMatchObject({
+        message: expect.stringContaining('Max client connections reached'),
+        cause: { code: 'unreachable' },
+      });
     });
   });
 
