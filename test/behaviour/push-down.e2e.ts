@@ -155,14 +155,15 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     });
     const trapped = 'SELECT median(cents), count(trap + 1) FROM orders';
 
-    if (kind === 'sqlite')
-      it.each([
-        'SELECT count(*) FROM items JOIN orders ON id = order_id AND trap > 50',
-        'SELECT count(*) FROM items WHERE order_id IN (SELECT id FROM orders WHERE trap > 50)',
-        'SELECT id FROM orders WHERE trap > 50 ORDER BY id LIMIT 3',
-      ])('refuses %s, whose filter would pass it', async (text) => {
-        await expect(shop.rows(text)).rejects.toThrow(/"trap" of "orders" counts as/);
-      });
+    // Only SQLite lets a text pass for a number.
+    const passing = [
+      'SELECT count(*) FROM items JOIN orders ON id = order_id AND trap > 50',
+      'SELECT count(*) FROM items WHERE order_id IN (SELECT id FROM orders WHERE trap > 50)',
+      'SELECT id FROM orders WHERE trap > 50 ORDER BY id LIMIT 3',
+    ];
+    it.each(kind === 'sqlite' ? passing : [])('refuses %s, whose filter would pass it', async (text) => {
+      await expect(shop.rows(text)).rejects.toThrow(/"trap" of "orders" counts as/);
+    });
 
     it('reads that row without a filter', async () => {
       await expect(shop.rows(trapped)).rejects.toThrow(/"trap" of "orders" counts as/);
@@ -193,9 +194,11 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     await work().finally(() => shop.one.run("SET TimeZone = 'UTC'"));
   };
 
-  if (kind === 'postgres')
-    it('groups by the days of a zone, unless DuckDB begins them at another time', () =>
-      inZone('Europe/Berlin', async () => {
+  // SQLite has no time zones.
+  it.each(kind === 'postgres' ? ['Europe/Berlin'] : [])(
+    'groups by the days of %s, unless DuckDB begins them at another time',
+    (zone) =>
+      inZone(zone, async () => {
         const text =
           "SELECT paid::DATE, count(*) FROM orders WHERE created < TIMESTAMPTZ '2024-04-09 12:00Z' GROUP BY 1";
         expect(await expectSameWithPlan(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
@@ -205,7 +208,8 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
         expect(
           await expectSameWithPlan('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' }),
         ).toContain('PostgreSQL begins a day at another time');
-      }));
+      }),
+  );
 
   it.each([
     ['UTC', 'tables'],
