@@ -34,21 +34,24 @@ function parse(url: string): URL {
   return new URL(URL.canParse(url) ? url : url.replace('@/', '@socket/'));
 }
 
-/**
- * Converts an address to a connection string for `pg`. `hasTls`: the option `tls` is given, which `pg` would replace entirely
- * with the settings of the address.
- */
+/** The settings after the `?`. Of two with one name, the last counts, as in `pg`. */
+export function settingsOf(address: string): Readonly<Partial<Record<string, string>>> {
+  const at = address.startsWith('/') ? -1 : address.indexOf('?');
+  return at < 0 ? {} : Object.fromEntries(new URLSearchParams(address.slice(at)));
+}
+
+/** Converts an address to a connection string for `pg`. `hasTls`: the option `tls` is given, which always verifies. */
 export function connectionStringOf(address: string, hasTls: boolean): string {
   if (address.startsWith('/')) return address;
   // Where `pg` finds a space, it also encodes most escapes a second time.
   const url = address.replaceAll(' ', '%20');
   const at = url.indexOf('?');
   if (at < 0) return url;
-  const query = new URLSearchParams(url.slice(at));
-  const isSystem = query.get('sslrootcert') === 'system';
+  const query = settingsOf(url);
+  const isSystem = query['sslrootcert'] === 'system';
   // `pg` means the same by these modes, but prints nine lines about that in each process.
-  const isVerified =
-    isSystem || (/^(prefer|require|verify-ca)$/.test(query.get('sslmode') ?? '') && !query.has('uselibpqcompat'));
+  const isAlias = /^(prefer|require|verify-ca)$/.test(query['sslmode'] ?? '') && !('uselibpqcompat' in query);
+  const isVerified = hasTls || isSystem || isAlias;
   // The others keep their spelling, since `pg` decodes in a way of its own.
   const settings = url
     .slice(at + 1)
@@ -56,11 +59,11 @@ export function connectionStringOf(address: string, hasTls: boolean): string {
     .flatMap((setting) => {
       const [, name] = /^(ssl(?:mode|rootcert|cert|key)?)=/.exec(setting) ?? [];
       if (name === undefined) return setting;
-      if (hasTls || (name === 'sslmode' && isVerified) || (name === 'sslrootcert' && isSystem)) return [];
-      const path = /cert|key/.test(name) ? inProject(query.get(name) ?? '') : undefined;
+      if ((name === 'sslmode' && isVerified) || (name === 'sslrootcert' && isSystem)) return [];
+      const path = /cert|key/.test(name) ? inProject(query[name] ?? '') : undefined;
       return path === undefined ? setting : `${name}=${path.replaceAll(/[ %&#+]/g, encodeURIComponent)}`;
     });
-  return `${url.slice(0, at)}?${[...settings, ...(isVerified && !hasTls ? ['sslmode=verify-full'] : [])].join('&')}`;
+  return `${url.slice(0, at)}?${[...settings, ...(isVerified ? ['sslmode=verify-full'] : [])].join('&')}`;
 }
 
 /** An executor has left the directory of its node, in which the relative paths of an address begin. */

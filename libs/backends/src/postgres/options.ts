@@ -10,7 +10,7 @@ export interface PostgresOptions {
   readonly url: string;
   /** The schema of Muster's tables. It and they are created if they are missing. Default `muster`. */
   readonly schema?: string | undefined;
-  /** Turns TLS on. `ca`, `cert` and `key` are texts in PEM format; `servername` is the name in the server's certificate. */
+  /** Turns TLS on, and adds to the files that `url` names. `ca`, `cert` and `key` are texts in PEM format; `servername` is the name in the server's certificate. */
   readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>>> | undefined;
   /** The most connections at a time. They open when they are needed. Default 4. */
   readonly connections?: number | undefined;
