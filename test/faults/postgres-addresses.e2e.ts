@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, copyFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
@@ -36,6 +36,14 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
     copyFileSync(join(certs, 'db.key'), join(data, 'server.key'));
     for (const name of ['server.crt', 'server.key']) chownSync(join(data, name), statSync(data).uid, -1);
     await sql(server, 'alter system set ssl = on');
+    // Each of these users logs in by the method of its name.
+    const rules = ['scram-sha-256', 'password', 'md5'].map((method) => `host all ${method} 127.0.0.1/32 ${method}\n`);
+    writeFileSync(join(data, 'pg_hba.conf'), rules.join('') + readFileSync(join(data, 'pg_hba.conf'), 'utf8'));
+    await sql(
+      server,
+      `create user "scram-sha-256" superuser password 'secret'; create user password password 'secret';
+      set password_encryption = md5; create user md5 password 'secret'`,
+    );
     await sql(server, "create user app superuser password '50%off'; select pg_reload_conf()");
     await until('it has TLS', async () => (await sql(server, 'show ssl'))[0]?.['ssl'] === 'on');
 
@@ -44,7 +52,7 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
     // Only libpq reads these.
     const forLibpq = { PGSERVICE: 'absent', PGSSLROOTCERT: 'absent' };
     const nodes = await lab.nodes(['a', 'b'], { jobs, env: { ...lab.env, ...env, ...forLibpq } });
-    const shards = Array.from({ length: 20 }, (_, id) => ({ id, nodes: ['a'] }));
+    const shards = Array.from({ length: 30 }, (_, id) => ({ id, nodes: ['a'] }));
     cluster = await lab.cluster(
       nodes.map(({ address }) => address),
       { shards },
@@ -90,6 +98,7 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
     it.each([
       'postgres://postgres@localhost:PORT/postgres?sslmode=verify-full&sslrootcert=system',
       'postgres://postgres@localhost:PORT/postgres?sslmode=require&sslrootcert=RELATIVE',
+      'postgresql://scram-sha-256:secret@localhost:PORT/postgres?sslmode=require&channel_binding=require',
       'pg://app:50%off@127.0.0.1:PORT/postgres?sslmode=no-verify&pgbouncer=true&statement_timeout=90000',
       'postgres://postgres@/postgres?host=FOLDER&port=PORT',
       'socket://postgres@FOLDER?db=postgres&port=PORT',
@@ -124,6 +133,23 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
     await expect(write('SELECT 1')).rejects.toThrow('sslrootcert=FILE');
   });
 
+  // A server that had got the wrong password would answer with an error of its own.
+  it.each(['postgres', 'password', 'md5'])('channel_binding=require refuses the unbound login of %s', async (user) => {
+    const url = `postgres://${user}:wrong@localhost:${server.port}/postgres?sslmode=no-verify&channel_binding=require`;
+    use(url);
+    await expect(write('SELECT 1')).rejects.toThrow('without channel binding');
+    await expect(postgresLogs({ url })).rejects.toThrow('without channel binding');
+  });
+
+  it('a write that its COMMIT refuses fails with the error of the server', async () => {
+    use(server.url);
+    await write('CREATE TABLE orders (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)');
+    await expect(write('INSERT INTO orders VALUES (1), (1)')).rejects.toMatchObject({
+      message: expect.stringMatching(/^duplicate key/),
+      cause: { code: '23505' },
+    });
+  });
+
   it('a move keeps large objects, and texts that are not UTF-8', async () => {
     use(server.url);
     await sql(server, `CREATE DATABASE postgres_a_${shard} TEMPLATE template0 ENCODING 'SQL_ASCII'`);
@@ -155,6 +181,16 @@ describe.skipIf(lacksPgBouncer())('With PostgreSQL,', () => {
         await work();
         expect(pooler.refusals.count).toBe(0);
       }
+    });
+
+    it.each(['FATAL', 'ERROR'])('a write says that it may be committed after %s at its COMMIT', async (severity) => {
+      const pooler = await hostedPooler();
+      pooler.restartsAt = { text: 'COMMIT', severity };
+      await expect(write('CREATE TABLE orders ()')).rejects.toMatchObject({
+        code: 'job_failed',
+        retryable: false,
+        message: expect.stringMatching(/may have been committed.*DbHandler exited/),
+      });
     });
 
     it('a shard does not wait if the password is wrong', async () => {

@@ -1,6 +1,7 @@
 // One connection to PostgreSQL through `pg`: it runs transactions, reads rows in batches, and converts their values.
 import { failureOf, stateOf } from '@muster/backends';
 import type { Address } from '@muster/backends/postgres';
+import { ClusterError, messageOf } from '@muster/base';
 import type { Client, Connection as Wire, FieldDef } from 'pg';
 import { checkNames, isoTime } from './columns.ts';
 import type { Access, Column, Connection, Row } from './driver.ts';
@@ -144,7 +145,9 @@ export function connectionOf({ client, watchClient }: Session, access: Access, t
       const hasBegun = pipeline.clear()[0] !== beginReading[0];
       if (!hasBegun) return;
       if (access === 'write' || hasFailed) {
-        await client.query(`${how}; ${reset}`);
+        await client.query(`${how}; ${reset}`).catch((error: unknown) => {
+          throw how === 'COMMIT' ? commitFailureOf(error) : error;
+        });
         return;
       }
       // A reader's reply need not wait for this. It travels with the first query of a job that waits for the connection.
@@ -187,6 +190,17 @@ export function connectionOf({ client, watchClient }: Session, access: Access, t
       pipeline.defer(closeCursor);
     },
   };
+}
+
+/** Only a refusal, as by a deferred constraint, proves a rollback. A connection, server or pooler can also fail after the commit. */
+function commitFailureOf(cause: unknown): unknown {
+  const state = stateOf(cause);
+  if (state !== '' && !/^(08|40003|5[378]|XX)/.test(state)) return cause;
+  return new ClusterError(
+    'job_failed',
+    `The write may have been committed, but PostgreSQL has not confirmed it (${messageOf(cause)}); check the data before you repeat it.`,
+    { cause },
+  );
 }
 
 const jsonTypes: ReadonlySet<unknown> = new Set([114, 3802]);
