@@ -272,11 +272,61 @@ describe('A build', () => {
         });
         await builder.buildApp();
         await import('./dist/service.js');
+        await import('./unseen.js');
         console.log(existsSync('state'));
         run('dist/service.js');`,
     });
     linkLmdb(app);
-    expect(await run('build.js', app)).toBe(`${'During a build\n'.repeat(3)}false\nreal\n`);
+    expect(await run('build.js', app)).toBe(`${'During a build\n'.repeat(5)}false\nreal\n`);
+  });
+
+  it.each([
+    ['start', './early.js', 'muster/vite'],
+    ['start', 'muster/vite', './early.js'],
+    ['local', './early.js', 'muster/next'],
+  ])('refuses Cluster.%s in a configuration that imports %s and then %s', async (method, first, second) => {
+    const given = method === 'start' ? "'jobs.js', options" : "{ ...options, jobs: 'jobs.js', nodes: 1 }";
+    const app = appWith({
+      'jobs.js': 'export const greet = async () => 1;',
+      'early.js': `
+        import { Cluster } from 'muster';
+        const options = { dataDir: 'state' };
+        await Cluster.${method}(${given}).then((cluster) => cluster.close(), ({ message }) => console.log(message));`,
+      'config.js': `import '${first}'; import '${second}';`,
+    });
+    expect(await run('config.js', app)).toContain('before the bundler has said whether this is a build');
+    expect(existsSync(join(app, 'state'))).toBe(false);
+  });
+
+  it('of Next.js lets the server start a cluster once the configuration has loaded', async () => {
+    const main = `
+      import { Cluster } from 'muster';
+      import { withMuster } from 'muster/next';
+      withMuster({});
+      await new Promise(setImmediate);
+      const cluster = await Cluster.start('jobs.js');
+      console.log(cluster.nodes().length);
+      await cluster.close();`;
+    expect(await run('main.js', appWith({ 'main.js': main, 'jobs.js': 'export const greet = async () => 1;' }))).toBe(
+      '1\n',
+    );
+  });
+
+  it.each(['astro', 'svelte', 'vue'])('ships the jobs of a .%s file, or fails with its line', async (extension) => {
+    const page = `page.${extension}`;
+    const app = appWith({
+      [page]: `<script>${common['cluster.ts'].replace(/<.*>/, '')}</script>`,
+      'main.js': "console.log(await (await import('./dist/page.js')).cluster.jobs.greet());",
+      // Like a real compiler, it moves the lines.
+      'build.js': `
+        import { build } from 'vite';
+        const compiler = { name: 'compiler', transform: (code) => code.replace('<script>', '\\n\\n').replace('</script>', '') };
+        await build({ build: { ssr: '${page}' }, plugins: [compiler] }).catch(({ message }) => console.log(message));`,
+    });
+    expect(await run('build.js', app)).toBe('');
+    expect(await run('main.js', app)).toBe('Hello\n');
+    writeFileSync(join(app, page), "<script>\nimport { Cluster } from 'muster';\nCluster.start(path);</script>");
+    expect(await run('build.js', app)).toContain(`${join(app, page)}:3.`);
   });
 
   it('makes each entry that would load a cluster on demand load it at its start, and no other', async () => {

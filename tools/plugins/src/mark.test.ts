@@ -19,6 +19,7 @@ it.each([
   `import { Cluster } from '$lib/muster';\nCluster.start(${url})`,
   `const { Cluster: Muster } = await import('muster');\nconst { start } = Muster;\nstart(${url})`,
   `${head}export const jobs: URL = ${url};\nfunction open() { return Cluster.start(jobs); }`,
+  `${head}const jobs = ${url};\n(jobs) => { jobs.search = ''; };\nCluster.start(jobs)`,
   `${head}let jobs = ${url};\nCluster.start(jobs.href)`,
   `${head}import path from 'node:path';\nCluster.start(path.join(import.meta.dirname, 'jobs.ts'))`,
   `${head}@sealed class Service { @lazy() accessor a = 1; b = <URL>c; constructor(@Inject() private d: D) { Cluster.start(${url}); } }`,
@@ -32,6 +33,10 @@ it('gives each call the module that its own scope names', () => {
   const start = (name: string): string => `const jobs = new URL('${name}', import.meta.url); Cluster.start(jobs);`;
   const code = `${head}function a() { ${start('a.ts')} } { ${start('b.ts')} } ${start('c.ts')}`;
   expect(sourcesIn(markCalls(code, file, project))).toEqual(['a', 'b', 'c'].map((name) => resolve(`/app/${name}.ts`)));
+});
+
+it('reads a file whose id has a query', () => {
+  expect(sourcesIn(markCalls(`Cluster.start(${url})`, `${file}?v=1`, project))).toEqual([resolve('/app/jobs.ts')]);
 });
 
 it('reads JSX in a file of JavaScript', () => {
@@ -54,6 +59,9 @@ it.each([
   `const jobs = ${url}; (jobs) => Cluster.start(jobs)`,
   `let jobs = ${url}; jobs = other; Cluster.start(jobs)`,
   `const { jobs = ${url} } = options; Cluster.start(jobs)`,
+  `const jobs = ${url}; jobs.pathname = other; Cluster.start(jobs)`,
+  `const jobs = ${url}; const same = jobs; function move() { jobs.href += 'x'; } Cluster.start(same)`,
+  `import * as own from './muster'; own.Cluster.start(isTest ? other : ${url})`,
   'const a = b, b = a; Cluster.start(a)',
   "import { jobs } from './urls'; Cluster.start(jobs)",
   'Cluster.start(new URL(`./${name}.ts`, import.meta.url))',

@@ -5,7 +5,7 @@ import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { basename, join, parse, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Plan } from 'muster/internal';
-import { beginBuild, jobsFolder, SourceFile } from 'muster/internal';
+import { beginBuild, forgetBuild, jobsFolder, SourceFile, suspectBuild } from 'muster/internal';
 import { shipJobs, shipMuster } from './ship.ts';
 
 interface Build {
@@ -26,6 +26,8 @@ interface NextConfig {
   readonly compiler?: { readonly runAfterProductionCompile?: (build: Build) => Promise<void> };
 }
 
+suspectBuild();
+
 /**
  * Adds the plugin to a configuration of Next.js 16. It builds, ships and reloads each jobs module that is named as in
  * `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
@@ -33,6 +35,8 @@ interface NextConfig {
  * export default withMuster({ output: 'standalone' });
  */
 export function withMuster<Config extends object>(config: Config): Config {
+  // The configuration has loaded by then, and Next.js itself says when it builds.
+  setImmediate(forgetBuild);
   const make = config as (...given: unknown[]) => Promise<object>;
   if (typeof config === 'function') return (async (...given: unknown[]) => withMuster(await make(...given))) as Config;
   const { distDir = '.next', output, serverExternalPackages = [], turbopack, webpack, compiler }: NextConfig = config;

@@ -1,8 +1,8 @@
 // `muster/vite`: the plugin that builds jobs modules with a project on Vite, and ships them with its output.
 import { resolve } from 'node:path';
-import { aliasesOf, jobsFolder, planPrefix } from 'muster/internal';
+import { aliasesOf, jobsFolder, planPrefix, suspectBuild } from 'muster/internal';
 import type { Project } from 'muster/internal';
-import { markCalls } from './mark.ts';
+import { markCalls, markComponent } from './mark.ts';
 import nitroModule from './nitro.ts';
 import { eagerImport, ship } from './ship.ts';
 import type { Kit, KitPlugin } from './svelte-kit.ts';
@@ -34,6 +34,8 @@ interface Nitro {
   readonly options: { readonly alias: Record<string, string> };
 }
 
+suspectBuild();
+
 /**
  * The plugin for Vite, SvelteKit, Astro and Nitro's plugin for Vite. It builds, ships and reloads each jobs module that
  * is named as in `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
@@ -45,6 +47,13 @@ export function muster(): { readonly name: string } {
   let config: ViteConfig;
   let kit: Kit | undefined;
   let nitro: Nitro | undefined;
+  const transformWith =
+    (mark: typeof markCalls) => (source: string, id: string, options?: { readonly ssr?: boolean }) => {
+      const code = options?.ssr ? mark(source, id, projectOf(config, kit, nitro)) : undefined;
+      return code === undefined ? undefined : { code, map: null };
+    };
+  // A component is JavaScript only after its framework's plugin.
+  const afterCompilers = { name: 'muster:components', transform: transformWith(markComponent) };
   const hooks = {
     enforce: 'pre',
     ...build.hooks,
@@ -53,6 +62,7 @@ export function muster(): { readonly name: string } {
       consumer === 'client' ? undefined : { resolve: { external: ['muster'] } },
     configResolved(resolved: ViteConfig): void {
       config = resolved;
+      config.plugins.push(afterCompilers);
       build.follow(config);
       kit = kitIn(config.plugins);
       if (kit !== undefined) shipAfterAdapter(kit, config.root);
@@ -64,10 +74,7 @@ export function muster(): { readonly name: string } {
         nitroModule.setup(given);
       },
     },
-    transform(source: string, file: string, options?: { readonly ssr?: boolean }): object | undefined {
-      const code = options?.ssr ? markCalls(source, file, projectOf(config, kit, nitro)) : undefined;
-      return code === undefined ? undefined : { code, map: null };
-    },
+    transform: transformWith(markCalls),
     // SvelteKit and Nitro make their own output from that of Vite.
     ...outputHooks(() => (kit === undefined && nitro === undefined ? config : undefined)),
   };

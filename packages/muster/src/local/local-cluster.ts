@@ -18,7 +18,7 @@ import { connectionCode, constants as tableOf, startDefaults } from '@muster/rex
 import type { NodeOptions } from '../node/extensions.ts';
 import { checkReuse, inheritedFlags } from '@muster/worker';
 import { tmpdir } from 'node:os';
-import { isBuilding } from '../managed/building.ts';
+import { expectKnownPurpose, isBuilder } from '../managed/building.ts';
 import { moduleOf, withSourceMaps } from '../managed/jobs-module.ts';
 import type { SharedOptions } from '../managed/options.ts';
 import { aModule, sharedRules } from '../managed/options.ts';
@@ -114,7 +114,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   expectNodeForJobs();
   check(options);
   expectNoSelfStart('Cluster.local', options.jobs);
-  if (!isBuilding()) return startNodes(localSettings(options));
+  if (!isBuilder()) return startNodes(localSettings(options));
   const settings = localSettings({ ...options, jobs: options.jobs, temporary: true, work: false });
   const { deferredCluster } = await import('../managed/deferred.ts');
   return deferredCluster(options, () => startNodes(settings)) as Cluster<Jobs>;
@@ -122,6 +122,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
 
 async function startNodes<Jobs>(settings: Settings): Promise<Cluster<Jobs>> {
   const temporary = tmpdir();
+  await expectKnownPurpose('Cluster.local');
   const chaos = process.env['MUSTER_CHAOS_DATA'] ? await import('../managed/under-chaos.ts') : undefined;
   const sweep = process.env['MUSTER_CHAOS'];
   if (chaos && sweep) return chaos.connectUnderChaos(sweep, settings);

@@ -8,7 +8,7 @@ import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { Supervisor } from '@muster/worker';
 import { isSharedKind } from '@muster/actor/node';
 import { join, resolve } from 'node:path';
-import { duringBuild, isBuilding } from './building.ts';
+import { duringBuild, isBuilder } from './building.ts';
 import type { Folder } from './default-folder.ts';
 import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
@@ -136,7 +136,7 @@ class ChildNodes implements ManagedNodes {
       const args = [...flags, '--local-nodes', neighbours, '--copies', JSON.stringify({ work, plainActors })];
       if (kept === undefined && this.#folder !== undefined)
         args.push('--temporary', JSON.stringify(withoutFolder(this.#folder, id, database)));
-      if (isBuilding()) args.push('--temporary', JSON.stringify(duringBuild));
+      if (isBuilder()) args.push('--temporary', JSON.stringify(duringBuild));
       return { id, dataDir: join(kept ?? temporary, id), temporary, secretFile, jobs, args, drainMs, service };
     });
     this.#nodes = this.#setups.map((setup) => new NodeProcess(setup));

@@ -4,7 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { startDefaults } from '@muster/rexi';
 import { inheritedFlags, sortFlags, wordsOf } from '@muster/worker';
 import { resolve } from 'node:path';
-import { isBuilding } from '../managed/building.ts';
+import { isBuilder } from '../managed/building.ts';
 import type { Framework } from '../managed/embed.ts';
 import { embed } from '../managed/embed.ts';
 import { moduleOf, withSourceMaps } from '../managed/jobs-module.ts';
@@ -22,7 +22,7 @@ const defaults = {
 export const ofBuild: Framework = { follow: () => undefined, runsQueues: false };
 
 export async function startWithDefaults<Jobs>(module: string | URL, options: StartOptions): Promise<Cluster<Jobs>> {
-  if (!isBuilding()) return embed(startSettings(module, options));
+  if (!isBuilder()) return embed(startSettings(module, options));
   // A call that no plugin has seen, as in an installed package.
   const { deferredCluster } = await import('../managed/deferred.ts');
   const start = (): Promise<Cluster> => embed(startSettings(module, { ...options, temporary: true }), ofBuild);

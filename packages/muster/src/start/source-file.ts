@@ -203,8 +203,20 @@ export class SourceFile {
     const declaration = this.declarationOf(identifier);
     if (declaration === undefined) return this.#member({ name: 'globalThis' }, name);
     const specifier = importOf(declaration, name);
-    if (specifier === undefined) return this.#declared(declaration, name);
-    return this.#member(moduleNamed(nameOf(declaration.source)), nameOf(specifier.imported) ?? 'default');
+    if (specifier !== undefined)
+      return this.#member(moduleNamed(nameOf(declaration.source)), nameOf(specifier.imported) ?? 'default');
+    const value = this.#declared(declaration, name);
+    return value && 'text' in value && this.#isModified(declaration, name) ? undefined : value;
+  }
+
+  /** Whether a member of a variable is assigned, as in `url.pathname = path`. */
+  #isModified(declaration: Syntax, name: string): boolean {
+    return this.nodes.some(
+      ({ type, left }) =>
+        type === 'AssignmentExpression' &&
+        left?.object?.name === name &&
+        this.declarationOf(left.object) === declaration,
+    );
   }
 
   /** The value of a variable that cannot change. */

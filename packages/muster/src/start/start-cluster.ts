@@ -4,6 +4,7 @@ import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
 import { checkReuse } from '@muster/worker';
 import { loadServicePool } from '../node/load-service-pool.ts';
+import { expectKnownPurpose } from '../managed/building.ts';
 import { aModule } from '../managed/options.ts';
 import type { Marked } from './plan.ts';
 import { expectNoSelfStart } from '../self-start.ts';
@@ -45,6 +46,7 @@ export async function startCluster<Jobs = Record<string, never>>(
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };
   if (marked) return (await import('./planned.ts')).startPlanned(marked, own) as Promise<Started<Jobs>>;
+  await expectKnownPurpose('Cluster.start');
   // The first executor waits for both.
   const [{ startWithDefaults }] = await connectionCode(Promise.all([import('./defaults.ts'), loadServicePool()]));
   return startWithDefaults<Jobs>(jobs, own) as Promise<Started<Jobs>>;
