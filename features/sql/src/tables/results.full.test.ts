@@ -101,8 +101,11 @@ describe('a result in packed columns', () => {
   });
 
   it.each([true, false])('continues after a batch of another run, in its form (packed: %s)', async (isPacked) => {
-    const [first, ...rest] = (await read(sample, isPacked)).batches;
-    const { batches } = await read(sample, true, first);
+    const text = isPacked
+      ? `SELECT *, [c3, c10] AS list FROM (${sample})`
+      : 'SELECT md5(i::TEXT) FROM range(7000) AS numbers (i)';
+    const [first, ...rest] = (await read(text, isPacked)).batches;
+    const { batches } = await read(text, true, first);
     expect(batches.map(({ digest }) => digest)).toEqual(rest.map(({ digest }) => digest));
   });
 

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import type * as Api from '@duckdb/node-api';
 import { badOptions, ClusterError } from '@muster/base';
+import { ValueCodec } from '@muster/rexi';
 import { readerOf } from '../duckdb-values.ts';
 import type { StatementContext } from './binding.ts';
 import { packColumn, sliceOf } from './column-packing.ts';
@@ -98,12 +99,16 @@ async function* piecesOf(api: typeof Api, result: Api.DuckDBResult, isPacked: bo
   }
 }
 
+/** Equal values give equal bytes. Those of `serialize` also depend on how V8 holds a number or an array. */
+const codec = new ValueCodec({ limits: { bytes: 2 ** 30, items: 2 ** 26 } });
+
+/** Its digest is that of version 0.6. */
 const plainPiece = (rows: unknown[][]): Piece => ({ batch: { rows }, bytes: [serialize(rows)] });
 
 function packedPiece(all: readonly PackedColumn[], start: number, end: number): Piece {
   const columns = all.map((column) => sliceOf(column, start, end));
   const bytes = columns.flatMap((column) => {
-    if (column.is === 'values') return serialize(column.values);
+    if (column.is === 'values') return codec.pack(column.values, 'row');
     return column.is === 'texts' ? [column.nulls, column.lengths, column.bytes] : [column.nulls, column.bytes];
   });
   return { batch: { length: end - start, columns }, bytes };
