@@ -261,10 +261,10 @@ describe('The pages', () => {
       'test/bench/main.mjs',
     ].map((program) => helpOf(program));
     help.push(workerUsage(), usage(), ...Object.entries(commands).map(([name, command]) => command.help(name)));
-    // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
+    // Those of Node, npm, pnpm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
     const others = ['--watch', '--conditions', '--check', '--omit', '--init', '--build', '--from-file', '--test'];
     others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');
-    others.push('--ignore-not-found');
+    others.push('--ignore-not-found', '--allow-git', '--allow-build');
     const known = [...optionsIn(help.join(' ')), ...others];
     // That page is generated, and lists options of Node.
     const written = pages.filter((page) => page !== 'docs/reference/cluster-start.md');
