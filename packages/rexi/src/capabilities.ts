@@ -1,7 +1,7 @@
 // The version of this build, and the protocol features (capabilities) that it announces to peers in the handshake.
 
 /** The version of this build, and of the package: `npm run fix` copies it to package.json. */
-export const version = '0.6.0';
+export const version = '0.7.0';
 
 /**
  * The features that this build announces. Names are permanent, since a peer of 0.6 falls back or refuses a request if it misses one.

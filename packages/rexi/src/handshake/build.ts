@@ -7,7 +7,7 @@ import { fieldBytes, type Side, type Transcript } from './transcript.ts';
 /*
  * Writes and reads the header in which each side of a handshake announces its version and capabilities:
  *
- *     Rexi-Build: Rexi version="0.6.0", supports="one another", proof="…"
+ *     Rexi-Build: Rexi version="0.7.0", supports="one another", proof="…"
  *
  * The proof covers everything before it, including fields of later builds, and the current handshake.
  */
