@@ -73,14 +73,17 @@ const headlines = [
   ...[
     ['Tiny jobs', 'tiny/start/rate'],
     ['Jobs that compute for 3 ms', 'compute-3ms/start/rate'],
-    ['Jobs that compute for 30 ms', 'compute-30ms/start/rate'],
     ['Jobs that wait for 20 ms', 'wait-20ms/start/rate'],
     ['Jobs that take 2,000 records', 'records-2000/start/rate'],
     ['Jobs that take and return 1 MB', 'bytes-1MB/start/rate'],
     ['From the start to the first result', 'idle/start/first-result'],
   ].map(([what, name]) => [what, `ordinary/${name}`, 'tinypool processes', 'tinypool']),
+  ['An upload of 2 GB through a job and back', 'uploads/2GB', 'bare pipe', 'a bare pipe'],
   ['A scatter of 64 jobs over 4 nodes', 'scatter/64/exclusive', 'grpc-js and processes', 'grpc-js'],
   ['Background jobs from a backlog', 'queue/exclusive', 'BullMQ, Redis flushes every write', 'BullMQ'],
+  ['Background jobs in PostgreSQL, 200 at once', 'guides/queue/postgres/many', 'Graphile Worker', 'Graphile Worker'],
+  ['Durable actors in PostgreSQL, 32 calls at once', 'guides/actor/edit/many', 'pg', 'one UPDATE with pg'],
+  ['Workflows in PostgreSQL, 16 at once', 'guides/workflow/run/many', 'DBOS', 'DBOS'],
   ['TPC-H as plain SQL over 4 shards', 'queries/statement/tpch', 'one DuckDB', 'one DuckDB'],
 ];
 

@@ -38,6 +38,7 @@ const { start, outputOf } = readerIn(lab, printed);
 const runApart = [
   'README.md: report.mjs',
   'README.md: server.mjs',
+  'README.md: uploads.mjs',
   'docs/guides/beyond-one-machine.md: main.ts',
   'docs/guides/bundling.md: cluster.ts',
   'docs/guides/dashboard.md: service.ts',
@@ -126,9 +127,12 @@ describe('The program in', () => {
     expect([thumbnail.toString('latin1', 8, 16), thumbnail.readUInt16LE(26)]).toEqual(['WEBPVP8 ', 200]);
   });
 
-  it('docs/guides/uploads.md answers an upload with its compressed bytes', async () => {
+  it.each([
+    ['README.md', 'uploads.mjs'],
+    ['docs/guides/uploads.md', 'service.ts'],
+  ])('%s answers an upload with its compressed bytes', async (page, file) => {
     const port = await freePort();
-    start([printed.path('docs/guides/uploads.md', 'service.ts')], { PORT: String(port) });
+    start([printed.path(page, file)], { PORT: String(port) });
     const body = Array.from({ length: 300_000 }, (_, at) => at).join();
     const post = (): Promise<Response | undefined> =>
       fetch(`http://127.0.0.1:${port}`, { method: 'POST', body }).catch(() => undefined);
