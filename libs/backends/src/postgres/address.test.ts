@@ -14,7 +14,7 @@ it.each([
   ['/run/db shop', { host: '/run/db' }],
 ])('The address %s is accepted, and pg can read it', (url, read) => {
   expect(postgresRules.url.holds(url)).toBe(true);
-  expect(new pg.Client(connectionStringOf(url, false))).toMatchObject({ database: 'shop', ...read });
+  expect(new pg.Client(connectionStringOf(url))).toMatchObject({ database: 'shop', ...read });
   expect(partsOf(url).database).toBe('shop');
 });
 
@@ -25,6 +25,6 @@ it('An address is refused if a part of its password would show in errors, or if 
 
 it('sslmode=require checks the certificate as in pg, unless the address asks for the rules of libpq', () => {
   const url = 'postgres://db.test/shop?options=endpoint%3Da&sslmode=require';
-  expect(connectionStringOf(url, false)).toBe(url.replace('require', 'verify-full'));
-  expect(connectionStringOf(`${url}&uselibpqcompat=true`, false)).toBe(`${url}&uselibpqcompat=true`);
+  expect(connectionStringOf(url)).toBe(url.replace('require', 'verify-full'));
+  expect(connectionStringOf(`${url}&uselibpqcompat=true`)).toBe(`${url}&uselibpqcompat=true`);
 });

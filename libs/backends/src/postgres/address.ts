@@ -40,8 +40,8 @@ export function settingsOf(address: string): Readonly<Partial<Record<string, str
   return at < 0 ? {} : Object.fromEntries(new URLSearchParams(address.slice(at)));
 }
 
-/** Converts an address to a connection string for `pg`. `hasTls`: the option `tls` is given, which always verifies. */
-export function connectionStringOf(address: string, hasTls: boolean): string {
+/** Converts an address to a connection string for `pg`. The option `tls` always verifies, and replaces a client's files. */
+export function connectionStringOf(address: string, tls?: { readonly cert?: string; readonly key?: string }): string {
   if (address.startsWith('/')) return address;
   // Where `pg` finds a space, it also encodes most escapes a second time.
   const url = address.replaceAll(' ', '%20');
@@ -51,7 +51,13 @@ export function connectionStringOf(address: string, hasTls: boolean): string {
   const isSystem = query['sslrootcert'] === 'system';
   // `pg` means the same by these modes, but prints nine lines about that in each process.
   const isAlias = /^(prefer|require|verify-ca)$/.test(query['sslmode'] ?? '') && !('uselibpqcompat' in query);
-  const isVerified = hasTls || isSystem || isAlias;
+  const isVerified = tls !== undefined || isSystem || isAlias;
+  const replaced: Record<string, unknown> = {
+    sslmode: isVerified,
+    sslrootcert: isSystem,
+    sslcert: tls?.cert,
+    sslkey: tls?.key,
+  };
   // The others keep their spelling, since `pg` decodes in a way of its own.
   const settings = url
     .slice(at + 1)
@@ -59,7 +65,7 @@ export function connectionStringOf(address: string, hasTls: boolean): string {
     .flatMap((setting) => {
       const [, name] = /^(ssl(?:mode|rootcert|cert|key)?)=/.exec(setting) ?? [];
       if (name === undefined) return setting;
-      if ((name === 'sslmode' && isVerified) || (name === 'sslrootcert' && isSystem)) return [];
+      if (replaced[name]) return [];
       const path = /cert|key/.test(name) ? inProject(query[name] ?? '') : undefined;
       return path === undefined ? setting : `${name}=${path.replaceAll(/[ %&#+]/g, encodeURIComponent)}`;
     });

@@ -24,9 +24,7 @@ export async function loadClient(user: string): Promise<Library> {
   return (await importPeer(user, 'pg', () => import('pg'))).default;
 }
 
-/** The settings of libpq that demand a check which `pg` would skip in silence. */
-const unenforced =
-  /^(?:(?:sslcrl|sslcrldir|require_auth|requirepeer)=.|(?:gssencmode|sslcertmode)=require|requiressl=1|ssl_min_protocol_version=TLSv1\.3)/;
+type Settings = ReturnType<typeof settingsOf>;
 
 /**
  * Makes a client for `connectClient`. Its values are texts, whatever parsers the program has set for `pg`.
@@ -34,10 +32,9 @@ const unenforced =
  */
 export function newClient(library: Library, { url, tls, database }: Address, config: ClientConfig): Client {
   const settings = settingsOf(url);
-  checkEnforceable(settings, tls);
   const binding = settings['channel_binding'] || 'disable';
   const client = new library.Client({
-    connectionString: connectionStringOf(url, tls !== undefined),
+    connectionString: connectionStringOf(url, tls),
     ...(binding !== 'disable' && { enableChannelBinding: true }),
     // Keeps PGSSLMODE from weakening the option.
     ...(tls && { ssl: true }),
@@ -49,28 +46,42 @@ export function newClient(library: Library, { url, tls, database }: Address, con
   const mustBind = binding !== 'disable' && binding !== 'prefer';
   if (mustBind) requireChannelBinding(client);
   // As options, these would lose against the address.
-  if (client.ssl || mustBind) useTls(client, tls);
+  if (client.ssl || mustBind || settings['requiressl'] === '1') useTls(client, tls, settings);
+  checkEnforceable(client, settings);
   if (database) Object.assign(Reflect.get(client, 'connectionParameters') as object, { database });
   return client;
 }
 
-function checkEnforceable(settings: ReturnType<typeof settingsOf>, tls: Address['tls']): void {
-  const refusal = (text: string): BackendError => new BackendError('refused', text);
-  if (settings['sslrootcert'] && tls?.ca !== undefined)
-    throw refusal('both sslrootcert and tls.ca name the authority of PostgreSQL: leave one out');
-  for (const [name, value] of Object.entries(settings))
-    if (unenforced.test(`${name}=${value}`))
-      throw refusal(`pg cannot enforce ${name}=${value}: leave it out of the address of PostgreSQL`);
+/** Refuses the settings with which libpq would make a check on this connection that `pg` skips in silence. */
+function checkEnforceable({ ssl, host }: Client, settings: Settings): void {
+  const mayEncrypt = Boolean(ssl) || settings['sslmode'] !== 'disable';
+  const demands = {
+    sslcrl: mayEncrypt,
+    sslcrldir: mayEncrypt,
+    requirepeer: host.startsWith('/'),
+    require_auth: true,
+    gssencmode: settings['gssencmode'] === 'require',
+    sslcertmode: settings['sslcertmode'] === 'require',
+  };
+  for (const [name, isDemand] of Object.entries(demands))
+    if (isDemand && settings[name])
+      throw new BackendError(
+        'refused',
+        `pg cannot enforce ${name}=${settings[name]}: leave it out of the address of PostgreSQL`,
+      );
 }
 
 /** Adds the option `tls` to what `pg` has read from the address. Only the address can turn a check off. */
-function useTls(client: Client, tls: Address['tls']): void {
+function useTls(client: Client, tls: Address['tls'], settings: Settings): void {
   const read: ConnectionOptions = isObject(client.ssl) ? client.ssl : {};
+  if (tls?.ca !== undefined && typeof read.ca === 'string' && !isAmong(tls.ca, read.ca))
+    throw new BackendError('refused', 'tls.ca differs from sslrootcert in the address of PostgreSQL: leave one out');
   const ssl: ConnectionOptions = {
     // Its default depends on NODE_TLS_REJECT_UNAUTHORIZED.
     rejectUnauthorized: true,
     // For an IP address, older releases of `pg` let Node check the name `localhost`.
     checkServerIdentity: (_, cert) => checkServerIdentity(tls?.servername ?? client.host, cert),
+    ...(settings['ssl_min_protocol_version']?.toLowerCase() === 'tlsv1.3' && { minVersion: 'TLSv1.3' }),
     ...read,
     ...tls,
     ca: tls?.ca ?? read.ca,
@@ -81,6 +92,21 @@ function useTls(client: Client, tls: Address['tls']): void {
   Object.defineProperty(ssl, 'key', { enumerable: false });
   Object.assign(client, { ssl });
   Object.assign(client.connection, { ssl });
+}
+
+/** Whether each certificate of one PEM text is also in another. */
+function isAmong(some: string, all: string): boolean {
+  const known = new Set(certificatesIn(all));
+  const certificates = certificatesIn(some);
+  return certificates.length > 0 && certificates.every((one) => known.has(one));
+}
+
+function certificatesIn(text: unknown): string[] {
+  return (
+    String(text)
+      .replaceAll(/\s/g, '')
+      .match(/(?<=-BEGIN[A-Z\d]+-{5})[^-]+/g) ?? []
+  );
 }
 
 /** @throws the error of `pg`, for `failureOf` */
