@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { packedIn } from '../harness/packed.ts';
@@ -20,7 +21,7 @@ const lab = new Lab();
 const { project, modules, installPackage, outputOf } = packedIn(lab);
 beforeAll(async () => {
   await installPackage();
-  for (const name of ['vite', 'esbuild']) symlinkSync(join(root, 'node_modules', name), join(modules, name));
+  for (const name of ['vite', 'vitest', 'esbuild']) symlinkSync(join(root, 'node_modules', name), join(modules, name));
 }, 300_000);
 afterAll(() => lab.close());
 
@@ -51,7 +52,7 @@ function appWith(files: Readonly<Record<string, string>>): string {
 }
 
 function linkLmdb(app: string): void {
-  mkdirSync(join(app, 'node_modules'));
+  mkdirSync(join(app, 'node_modules'), { recursive: true });
   symlinkSync(join(root, 'node_modules/lmdb'), join(app, 'node_modules/lmdb'));
 }
 
@@ -259,18 +260,20 @@ describe('A build', () => {
           console.log(await cluster.queue('work').stats().then(() => 'real', ({ message }) => message.slice(0, 14)));
           await cluster.close();
         }`,
+      'node_modules/framework/build.mjs': `
+        import { createBuilder } from 'vite';
+        export const build = async (config) => (await createBuilder(config)).buildApp();`,
       'build.js': `
         import { execFileSync } from 'node:child_process';
         import { existsSync } from 'node:fs';
-        import { createBuilder } from 'vite';
+        import { build } from 'framework/build.mjs';
         const run = (file) => void execFileSync(process.execPath, [file], { stdio: 'inherit' });
         const late = { name: 'late', enforce: 'post', buildApp: { order: 'post', handler: async () => run('unseen.js') } };
-        const builder = await createBuilder({
+        await build({
           plugins: [late],
           environments: { pages: { build: { rollupOptions: { input: 'service.ts', output: { entryFileNames: 'service.js' } } } } },
           builder: { buildApp: ({ build, environments }) => build(environments.pages) },
         });
-        await builder.buildApp();
         await import('./dist/service.js');
         await import('./unseen.js');
         console.log(existsSync('state'));
@@ -280,36 +283,106 @@ describe('A build', () => {
     expect(await run('build.js', app)).toBe(`${'During a build\n'.repeat(5)}false\nreal\n`);
   });
 
+  /** Prints whether a cluster starts for real. That of a build has no node before its first call. */
+  const starting = (method = 'start'): Record<string, string> => ({
+    'jobs.js': 'export const greet = async () => 1;',
+    'start.js': `
+      import { Cluster } from 'muster';
+      const options = { dataDir: 'state' };
+      try {
+        const cluster = await Cluster.${method}(${method === 'start' ? "'jobs.js', options" : "{ ...options, jobs: 'jobs.js', nodes: 1 }"});
+        console.log(cluster.nodes().length > 0 ? 'real' : 'stand-in');
+        await cluster.close();
+      } catch ({ message }) {
+        console.log(message);
+      }`,
+  });
+
   it.each([
-    ['start', './early.js', 'muster/vite'],
-    ['start', 'muster/vite', './early.js'],
-    ['local', './early.js', 'muster/next'],
-  ])('refuses Cluster.%s in a configuration that imports %s and then %s', async (method, first, second) => {
-    const given = method === 'start' ? "'jobs.js', options" : "{ ...options, jobs: 'jobs.js', nodes: 1 }";
+    ['start', 'bundle', "import './start.js'; import 'muster/vite';", ''],
+    ['local', 'native', "import './start.js'; import 'muster/vite';", ''],
+    ['start', 'runner', "import 'muster/vite'; import './start.js';", ''],
+    ['start', 'bundle', "import 'muster/vite'; await new Promise(setImmediate); await import('./start.js');", ''],
+    ['start', 'bundle', "import './start.js';", "import 'muster/vite';"],
+  ])('refuses Cluster.%s while the loader %s runs the configuration %s', async (method, loader, config, imports) => {
     const app = appWith({
-      'jobs.js': 'export const greet = async () => 1;',
-      'early.js': `
-        import { Cluster } from 'muster';
-        const options = { dataDir: 'state' };
-        await Cluster.${method}(${given}).then((cluster) => cluster.close(), ({ message }) => console.log(message));`,
-      'config.js': `import '${first}'; import '${second}';`,
+      ...starting(method),
+      'vite.config.js': `${config} export default {};`,
+      'build.js': `${imports}
+        import { resolveConfig } from 'vite';
+        await resolveConfig({ configLoader: '${loader}' }, 'build');`,
     });
-    expect(await run('config.js', app)).toContain('before the bundler has said whether this is a build');
+    expect(await run('build.js', app)).toContain('before the bundler has said whether this is a build');
     expect(existsSync(join(app, 'state'))).toBe(false);
   });
 
-  it('of Next.js lets the server start a cluster once the configuration has loaded', async () => {
-    const main = `
-      import { Cluster } from 'muster';
-      import { withMuster } from 'muster/next';
-      withMuster({});
-      await new Promise(setImmediate);
-      const cluster = await Cluster.start('jobs.js');
-      console.log(cluster.nodes().length);
-      await cluster.close();`;
-    expect(await run('main.js', appWith({ 'main.js': main, 'jobs.js': 'export const greet = async () => 1;' }))).toBe(
-      '1\n',
-    );
+  it('is not suspected in a server that only imports the plugins', async () => {
+    const main = "import 'vite'; import 'muster/next'; import './vite.config.js'; await import('./start.js');";
+    const app = appWith({ ...starting(), 'main.js': main });
+    expect(await run('main.js', app)).toBe('real\n');
+  });
+
+  it.each(['[muster()]', '[]'])('is not suspected in Vitest with the plugins %s', async (plugins) => {
+    const app = appWith({
+      ...starting(),
+      'vite.config.js': `
+        import { muster } from 'muster/vite';
+        export default { plugins: ${plugins}, test: { globalSetup: 'setup.js' } };`,
+      'setup.js': "import './local.js'; export default () => {};",
+      'local.js': starting('local')['start.js'] ?? '',
+      'start.test.js': "import { it } from 'vitest'; it('starts', () => import('./start.js'), 60_000);",
+    });
+    const said = await outputOf(process.execPath, [join(modules, 'vitest/vitest.mjs'), 'run'], app);
+    expect(stripVTControlCharacters(said)).toMatch(/^real$[^]*^real$[^]*1 passed/m);
+  });
+
+  it.each([
+    ['build', 'stand-in'],
+    ['start', 'real'],
+  ])(
+    'of Next.js is known from its command: in next %s, a hook of the configuration gets a %s cluster',
+    async (command, said) => {
+      const app = appWith({
+        ...starting(),
+        [`node_modules/next/dist/cli/next-${command}.js`]: `
+        const loadConfig = async () => (await import('../../../../next.config.js')).default;
+        loadConfig().then((config) => config.redirects());`,
+        'node_modules/next/package.json': '{}',
+        'next.config.js': `
+        import { withMuster } from 'muster/next';
+        const redirects = () => new Promise(setImmediate).then(() => import('./start.js'));
+        export default { ...withMuster({ redirects }) };`,
+      });
+      expect(await run(`node_modules/next/dist/cli/next-${command}.js`, app)).toBe(`${said}\n`);
+    },
+  );
+
+  it("through Vite's API refuses each later start in its process, until that makes a server of Vite", async () => {
+    const app = appWith({
+      ...starting(),
+      'local.js': starting('local')['start.js'] ?? '',
+      'service.ts': "export * from './cluster';",
+      'build.js': `${building().replace('[prerender]', '[]')}
+        await import('./start.js');
+        await import('./local.js');
+        await import('./dist/service.js').catch(({ message }) => console.log(message));
+        const vite = await (await import('vite')).createServer({ server: { middlewareMode: true, ws: false, watch: null } });
+        await import('./start.js?again');
+        await vite.close();`,
+    });
+    expect(await run('build.js', app)).toMatch(/^(.*in a process that has built.*\n){3}real\n$/);
+  });
+
+  it("through Vite's API drops no job that is added after its end", async () => {
+    const during = `
+      globalThis.add = () => service.cluster.queue('work').jobs.greet.add().then(() => 'dropped', ({ message }) => message);
+      console.log(await add());`;
+    const app = appWith({
+      ...withQueue,
+      'build.js': `${building(during)} console.log(await add());`,
+      'service.ts': "export * from './cluster';",
+    });
+    expect(await run('build.js', app)).toMatch(/^dropped\nDuring a build.*a process of its own/);
   });
 
   it.each(['astro', 'svelte', 'vue'])('ships the jobs of a .%s file, or fails with its line', async (extension) => {

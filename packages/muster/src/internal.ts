@@ -1,7 +1,7 @@
 // Internal exports for the packages in `tools`. Users do not get these names.
 export { announcementFile, shardsFile } from './managed/announcement.ts';
 export type { Announcement } from './managed/announcement.ts';
-export { beginBuild, forgetBuild, isBuilderCode, suspectBuild } from './managed/building.ts';
+export { beginBuild, callers, forgetBuild, isBuilderCode, suspectBuild } from './managed/building.ts';
 export { ClusterDirectory } from './managed/directory.ts';
 export { InProcessNodes } from './managed/in-process.ts';
 export type { NodeSettings } from './managed/in-process.ts';

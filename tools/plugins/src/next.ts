@@ -2,6 +2,7 @@
 // `muster/next`: the plugin that builds jobs modules with a Next.js project, and ships them with its output.
 import { warn } from '@muster/base';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, join, parse, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Plan } from 'muster/internal';
@@ -35,7 +36,8 @@ suspectBuild();
  * export default withMuster({ output: 'standalone' });
  */
 export function withMuster<Config extends object>(config: Config): Config {
-  // The configuration has loaded by then, and Next.js itself says when it builds.
+  if (isBuildCommand()) beginBuild();
+  // The configuration has loaded by then.
   setImmediate(forgetBuild);
   const make = config as (...given: unknown[]) => Promise<object>;
   if (typeof config === 'function') return (async (...given: unknown[]) => withMuster(await make(...given))) as Config;
@@ -67,6 +69,15 @@ export function withMuster<Config extends object>(config: Config): Config {
     },
   };
   return { ...config, ...added };
+}
+
+/**
+ * Next.js calls the hooks of a configuration long before it sets `NEXT_PHASE`. It would tell a function its phase, but other
+ * plugins need an object to wrap. It loads the module of a command only to run it.
+ */
+function isBuildCommand(): boolean {
+  const loaded = Object.keys(createRequire(import.meta.url).cache);
+  return loaded.some((file) => /\bnext.dist.cli.next-(build|analyze|typegen)\.js$/.test(file));
 }
 
 /**

@@ -1,5 +1,5 @@
 // Learns from Vite when a build begins and ends, whichever framework drives it.
-import { beginBuild, forgetBuild } from 'muster/internal';
+import { beginBuild, callers, forgetBuild } from 'muster/internal';
 
 interface ViteConfig {
   readonly command: string;
@@ -8,11 +8,19 @@ interface ViteConfig {
   readonly plugins: object[];
 }
 
+/** Whether Vite's command or another package has called Vite, and not the project's own code. */
+function isCalledByFramework(): boolean {
+  const frames = callers().filter((frame) => frame.includes('/'));
+  const vite = frames.findLastIndex((frame) => /\/node_modules\/(rolldown-)?vite\/(?!.*\/cli\.js)/.test(frame));
+  return frames[vite + 1]?.includes('/node_modules/') === true;
+}
+
 /** Tells the threads and processes of a build that they are such. */
 export class BuildNotice {
   /** Whether the plugin was asked about a build that has not ended. */
   #isExpected = false;
   #isApp = false;
+  #isByProgram = false;
   #command = '';
   #endBuild: (() => void) | undefined;
 
@@ -27,6 +35,7 @@ export class BuildNotice {
 
   follow({ command, plugins }: ViteConfig): void {
     this.#command = command;
+    this.#isByProgram = !isCalledByFramework();
     if (command === 'build') plugins.push(this.#lastPlugin());
     // Astro loads content with a development server before it builds.
     else if (this.#isExpected) beginBuild()();
@@ -51,7 +60,7 @@ export class BuildNotice {
   }
 
   #begin(): void {
-    if (this.#command === 'build') this.#endBuild ??= beginBuild();
+    if (this.#command === 'build') this.#endBuild ??= beginBuild(this.#isByProgram);
   }
 
   #end(): void {

@@ -7,7 +7,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isBuilder } from '../managed/building.ts';
+import { expectNoEarlierBuild, isBuilder } from '../managed/building.ts';
 import { deferredCluster } from '../managed/deferred.ts';
 import { isTest } from '../managed/default-folder.ts';
 import type { Framework } from '../managed/embed.ts';
@@ -31,6 +31,7 @@ process.on('muster:close', () => open.close());
 
 /** Starts a cluster from the plan that a plugin has put in place of the jobs module's URL. */
 export async function startPlanned({ musterPlan, load }: Marked, options: StartOptions): Promise<Cluster> {
+  expectNoEarlierBuild('Cluster.start');
   const [plan] = plansIn(musterPlan) as [Plan];
   const bundle = new DevelopmentBundle(plan);
   const file = shipped(plan);
