@@ -94,14 +94,20 @@ function importsOf(entry) {
   return (usedEntries[flat(entry)] ?? []).map((used) => `import '${lib}/${used}.js';\n`).join('');
 }
 
+/** The `default` that an ES module imports from a CommonJS chunk is the whole chunk, so the chunk gives it another name. */
+const withDefaultRenamed = (code) => code.replace(/^(export \{.* as )default\b/m, '$1defaultExport');
+const specifierOf = (name) => (name === 'default' ? 'defaultExport as default' : name);
+
 /** The chunks, and for each entry one list of its names for `import`, and one for `require`. */
 function* filesOf(chunks) {
   const program = ts.createProgram([...entries.values()], { ...compilerOptions, noLib: true, types: [] });
   yield ['./lib/types/package.json', '{ "type": "commonjs" }\n'];
-  for (const chunk of chunks)
-    yield [`${shared}/${chunk.fileName}`, withAugmentationsPlaced(withExportsOfSources(chunk, program), chunks)];
+  for (const chunk of chunks) {
+    const code = withAugmentationsPlaced(withExportsOfSources(chunk, program), chunks);
+    yield [`${shared}/${chunk.fileName}`, withDefaultRenamed(code)];
+  }
   for (const [entry, declarations] of entries) {
-    const names = exportsOf(program.getTypeChecker(), program.getSourceFile(declarations));
+    const names = exportsOf(program.getTypeChecker(), program.getSourceFile(declarations)).map(specifierOf);
     for (const file of [entry, forRequire(entry)]) {
       const from = posix.relative(posix.dirname(file), `${shared}/${flat(entry)}.js`);
       yield [file, `${importsOf(entry)}export {\n${names.map((name) => `  ${name},\n`).join('')}} from '${from}';\n`];
