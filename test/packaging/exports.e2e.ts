@@ -108,6 +108,16 @@ it('Each public path has the names in exports.txt; after a change on purpose, ru
   await expect(lists.join('\n')).toMatchFileSnapshot('exports.txt');
 });
 
+it('Each export has a doc comment, which the API reference shows', () => {
+  const bare = paths.flatMap(({ id, file: types }) =>
+    checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(types)!)!).flatMap((symbol) => {
+      const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+      return target.getDocumentationComment(checker).length > 0 ? [] : [`${id}: ${symbol.name}`];
+    }),
+  );
+  expect(bare).toEqual([]);
+});
+
 /** Interfaces that users implement, or write as literals or test doubles. Options are found by their names. */
 const handWritten =
   /^(\w+(Options|Config|Settings|Context)|Backend|BlockStore|ByteStore|CatalogHandle|ChildSpec|Choice|Clock|Connector|Delivery|DurablePublisher|Entropy|Http(Request|Response|Reply)|JobLimits|Log|LogBackend|LogStore|NewNode|NodeSource|Publisher|RefHook|Resolver|Ring|RingNode|RingShard|Sampler|Serializer|Shard|ShardMap|StorageEngine|Subscriber|Subscription|TestTools|Timer|Trace|Transport|UnitCluster|UnitPlace)$/;

@@ -18,6 +18,7 @@ export const batchCodes = {
   closed: { says: 'it was closed', todo: 'Open it again.' },
 } as const;
 
+/** The `code` of a `BatchError`. */
 export type BatchErrorCode = keyof typeof batchCodes;
 
 const retryable: ReadonlySet<BatchErrorCode> = new Set(['timeout', 'storage', 'unavailable']);

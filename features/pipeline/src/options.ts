@@ -21,6 +21,7 @@ import { isOptions, type SomeRows } from './some-rows.ts';
 import type { BlockStore } from './storage/block-store.ts';
 import type { StorageConfig } from './storage/open-storage.ts';
 
+/** Options of `BatchClient.open`. */
 export interface BatchClientOptions {
   /** `cluster.actor('catalog', 'NAME')`, the same in jobs with `ctx.cluster`, or `memoryCatalog()`. */
   readonly catalog: CatalogHandle;
@@ -65,6 +66,7 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
   readonly onError?: ((error: unknown, rows: readonly number[]) => unknown) | undefined;
 }
 
+/** Options of `put` of a `BatchClient`. */
 export interface BatchPutOptions extends CallBounds {
   readonly partition?: string | undefined;
   /** Existing rows that get these columns. A `meta` or a claim also says their partition. Default: the put makes new rows. */
@@ -75,6 +77,7 @@ export interface BatchPutOptions extends CallBounds {
   readonly room?: Room | undefined;
 }
 
+/** Options of `reserve` of a `BatchClient`. */
 export interface ReserveOptions extends CallBounds {
   readonly partition?: string | undefined;
   /** About how many bytes the rows will have. Default: 0. */
@@ -83,6 +86,7 @@ export interface ReserveOptions extends CallBounds {
   readonly lease?: number | undefined;
 }
 
+/** Options of `claim` of a `BatchClient`. */
 export interface ClaimOptions extends CallBounds {
   /** The name of the consumer. Each task gets each row once. */
   readonly task: string;
@@ -105,6 +109,7 @@ export interface ClaimOptions extends CallBounds {
   readonly step?: number | string | undefined;
 }
 
+/** Options of `stream` of a `BatchClient`. */
 export interface BatchStreamOptions extends Omit<ClaimOptions, 'timeout'> {
   /** Rows of each part. Default: 32. */
   readonly size?: number | undefined;
@@ -118,6 +123,7 @@ export interface BatchStreamOptions extends Omit<ClaimOptions, 'timeout'> {
   readonly ordered?: boolean | undefined;
 }
 
+/** Options of `list` of a `BatchClient`. */
 export interface BatchListOptions extends CallBounds {
   readonly partition?: string | undefined;
 }

@@ -27,6 +27,7 @@ export const queueCodes = {
   storage: { says: "the queue's store or inbox has failed", todo: 'See the cause, and check its options.' },
 } as const;
 
+/** The `code` of a `QueueError`. */
 export type QueueErrorCode = keyof typeof queueCodes;
 
 const retryable: ReadonlySet<QueueErrorCode> = new Set(['full', 'timeout', 'unavailable', 'storage']);

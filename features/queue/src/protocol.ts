@@ -26,6 +26,7 @@ export function parkMsOf(lease: number): number {
   return Math.min(lease / 10, 2_000);
 }
 
+/** The state of a queued job. */
 export type JobState = 'waiting' | 'delayed' | 'running' | 'completed' | 'failed' | 'cancelled';
 
 /** How often a job is tried, and for how long. */
@@ -195,6 +196,7 @@ export interface WatchMessage {
   readonly ms: number;
 }
 
+/** The number of jobs in each state, and the condition of their queue. */
 export interface QueueStats extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean;
   /** Until when `later` holds the whole queue, in milliseconds since the epoch. Absent: it does not. */

@@ -25,6 +25,7 @@ export interface Draft {
   readonly number: number;
 }
 
+/** Options of `publish` of a broker. */
 export interface PublishOptions {
   /** The producer's id: unique among all producers, and new with each start of a process. */
   readonly producer: string;
@@ -117,6 +118,7 @@ export interface DurablePublisher extends Publisher {
 /** Where a new group, or a reader of its own, begins: with new events, the oldest stored one, a position or a time. */
 export type From = 'new' | 'oldest' | { readonly position: string } | { readonly time: Date };
 
+/** Options of `subscribe` of a broker. */
 export interface SubscribeOptions {
   /**
    * Consumers with the same group share the events. Without a group, a subscription gets every event, and is forgotten when it is
@@ -145,6 +147,7 @@ export interface Delivery {
   readonly isSuspect?: boolean | undefined;
 }
 
+/** Options of `close` of a consumer or subscription. */
 export interface CloseOptions {
   readonly removeGroup?: boolean | undefined;
 }

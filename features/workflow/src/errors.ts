@@ -34,6 +34,7 @@ export const engineCodes = {
   unavailable: { says: 'the document cannot be reached', todo: 'Check the nodes, and try again.' },
 } as const;
 
+/** The `code` of a `EngineError`. */
 export type EngineErrorCode = keyof typeof engineCodes;
 
 const retryable: ReadonlySet<EngineErrorCode> = new Set(['conflict', 'busy', 'unavailable']);

@@ -33,6 +33,7 @@ export const codes = {
   bad_options: { retryable: false, says: 'an option is wrong' },
 } as const;
 
+/** The `code` of a `ClusterError`. */
 export type ErrorCode = keyof typeof codes;
 
 /** The trace of a request: W3C Trace Context and a correlation id. */

@@ -23,6 +23,7 @@ export const logCodes = {
   },
 } as const;
 
+/** The `code` of a `LogError`. */
 export type LogErrorCode = keyof typeof logCodes;
 
 const retryable: ReadonlySet<LogErrorCode> = new Set(['full', 'unavailable']);

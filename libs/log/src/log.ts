@@ -7,6 +7,7 @@ export interface LogEntry {
   readonly value: Uint8Array;
 }
 
+/** Options of `log.append`. */
 export interface AppendOptions {
   /**
    * The position at which the writer expects the log to end; 0 stands for an empty log. If the log ends elsewhere,
@@ -16,6 +17,7 @@ export interface AppendOptions {
   readonly after?: number | undefined;
 }
 
+/** Options of `log.read` and `log.follow`. */
 export interface ReadOptions {
   /** Begin behind this position. Default: begin with the oldest entry that is still there. */
   readonly after?: number | undefined;

@@ -501,7 +501,9 @@ export const catalogue = {
   },
 } as const;
 
+/** The name of a metric of Muster. */
 export type MetricName = keyof typeof catalogue;
+/** The type of a metric, as Prometheus names it. */
 export type MetricType = (typeof catalogue)[MetricName]['type'];
 
 /** The names of all metrics of one type. */

@@ -5,12 +5,14 @@ import { Family } from './family.ts';
 import type { HistogramValue } from './instruments.ts';
 import { Counter, Histogram, joined } from './instruments.ts';
 
+/** The value of a metric for one set of labels. */
 export interface MetricSample {
   /** Without labels that have no value. */
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number | HistogramValue;
 }
 
+/** A metric with all its samples. */
 export interface MetricFamily {
   readonly name: MetricName;
   readonly type: MetricType;

@@ -65,6 +65,7 @@ export interface Connector extends ByteStore {
   config(): ConnectorConfig;
 }
 
+/** What cancels a call of a store or connector, and how long it may take. */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Timeout for this call in ms. Default: that of the connector. */
@@ -76,6 +77,7 @@ export interface CallOptions {
   readonly deadline?: number | undefined;
 }
 
+/** Options of calls that store an object. */
 export interface PutOptions extends CallOptions {
   /** Labels of the object for the policies of a multi connector. Others ignore them. */
   readonly tags?: readonly string[] | undefined;
@@ -101,6 +103,7 @@ export interface Capabilities {
   readonly largest: number;
 }
 
+/** What `stat` of a connector says about an object. */
 export interface ObjectStat {
   /** Bytes. */
   readonly size: number;

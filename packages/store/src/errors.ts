@@ -65,6 +65,7 @@ export const storeCodes = {
   },
 } as const;
 
+/** The `code` of a `StoreError`. */
 export type StoreErrorCode = keyof typeof storeCodes;
 
 const retryable: ReadonlySet<StoreErrorCode> = new Set(['lost', 'full', 'timeout', 'borrowed', 'pending']);

@@ -11,6 +11,7 @@ export interface OperationMetrics {
   readonly latency: readonly number[];
 }
 
+/** Counts for the operations of a store, and for its cache. */
 export interface StoreMetrics {
   readonly put: OperationMetrics;
   readonly get: OperationMetrics;

@@ -26,6 +26,7 @@ export interface StoreConfig {
   readonly compress?: CompressOptions | undefined;
 }
 
+/** Options of `openStore`. */
 export interface OpenStoreOptions extends Omit<StoreConfig, 'connector'>, ConnectorSeams {
   /** A connector, which is closed with the store, or its config. */
   readonly connector: Connector | ConnectorConfig;

@@ -55,6 +55,7 @@ export interface StoreOptions {
   readonly measuredAs?: string | undefined;
 }
 
+/** Options of `store.get`. */
 export interface GetOptions extends CallOptions {
   /** Returned if the object does not exist, instead of the errors `missing` and `evicted`. */
   readonly default?: unknown;

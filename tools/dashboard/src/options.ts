@@ -17,6 +17,7 @@ export interface Person {
 
 type Admission = Role | Person | false | null | undefined;
 
+/** Options of `dashboard`. */
 export interface DashboardOptions {
   /**
    * Looks at the nodes: `operate({ nodes, roleKey })` with the key of an observer. Default: the page looks at the nodes of `cluster`, and closes

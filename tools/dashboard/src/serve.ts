@@ -13,6 +13,7 @@ import { Logins } from './login/logins.ts';
 import { TokenGate } from './login/token-gate.ts';
 import type { DashboardOptions } from './options.ts';
 
+/** Options of `serveDashboard`. */
 export interface ServeOptions extends Omit<DashboardOptions, 'may' | 'cluster' | 'hosts'> {
   /** Host and port. Port 0 selects a free one. Default `127.0.0.1:7190`. */
   readonly listen?: string;

@@ -75,6 +75,7 @@ export interface PlainActor extends ActorHandle {
   stream(handler: string, args?: unknown, options?: ActorStreamOptions): RowStream<unknown>;
 }
 
+/** The handle of an actor, with the types of its handlers if its kind `A` is known. */
 export type ActorOf<A> = unknown extends A ? PlainActor : TypedActor<A>;
 
 /**

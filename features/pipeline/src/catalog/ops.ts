@@ -434,6 +434,7 @@ export interface Drawn extends Located {
   readonly last?: readonly number[] | undefined;
 }
 
+/** How far a task has come with the rows of a partition. */
 export interface TaskStatus {
   readonly ready: number;
   readonly claimed: number;
@@ -448,6 +449,7 @@ export interface TaskStatus {
   readonly lag: number;
 }
 
+/** The rows, columns and tasks of a partition. */
 export interface PartitionStatus {
   /** Rows that are there. */
   readonly rows: number;
@@ -465,6 +467,7 @@ export interface PartitionStatus {
   readonly options: PartitionOptions;
 }
 
+/** The state of a pipeline's catalog, by partition. */
 export interface CatalogStatus {
   readonly partitions: Readonly<Record<string, PartitionStatus>>;
   /** Puts that are not complete. */

@@ -34,7 +34,9 @@ const arrays: { readonly [Name in keyof Arrays]: new (length: number) => Arrays[
   BigUint64Array,
 };
 
+/** The name of a type of numbers that a column can have. */
 export type ArrayName = keyof Arrays;
+/** A typed array that a column can hold. */
 export type TypedArray = Arrays[ArrayName];
 
 /** The cells of one column: a number, a string, an array of numbers, or any serializable value, for each row. */

@@ -13,6 +13,7 @@ export interface ReadyRows {
   readonly columns: Readonly<Record<string, Column>>;
 }
 
+/** What a sampler is asked to choose. */
 export interface Wanted<State> {
   readonly count: number;
   /** Consumers that work on one step together. */
@@ -21,6 +22,7 @@ export interface Wanted<State> {
   readonly state: State | undefined;
 }
 
+/** The rows that a sampler has chosen, and its next state. */
 export interface Choice<State> {
   /** For each rank the places of its rows in `rows`. One list: all ranks get the same rows. */
   readonly shares: readonly (readonly number[])[];

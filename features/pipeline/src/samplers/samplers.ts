@@ -62,6 +62,7 @@ export function groupsOf(by: string, size: number): Sampler<never> {
   });
 }
 
+/** Options of the sampler `balanced`. */
 export interface BalancedOptions {
   /** A column of numbers: the length or the cost of each row. Null and NaN count as 0. */
   readonly by: string;

@@ -5,6 +5,7 @@ import type { CallOptions, Reply } from '@muster/store';
 /** Returns a random prefix for object names, unique to one catalog or checkpoint. */
 export const newPrefix = (): string => Buffer.from(systemEntropy.bytes(9)).toString('base64url').replaceAll('_', '-');
 
+/** A block to be stored, with its name. */
 export interface NamedBlock {
   /** Up to 100 letters, digits, dots and dashes. */
   readonly name: string;

@@ -22,6 +22,7 @@ export interface UnitPlace {
   readonly store?: { put(value: Uint8Array): Promise<ObjectRef<Uint8Array>> } | undefined;
 }
 
+/** Options of `nodeUnits`. */
 export interface NodeUnitsOptions {
   /** Nodes that keep each block. Default: 1. With 2, cells survive the loss of a node. */
   readonly copies?: number | undefined;

@@ -11,6 +11,7 @@ export interface StorageConfig {
   readonly [option: string]: unknown;
 }
 
+/** Opens a storage from its configuration. `registerStorage` takes such a function. */
 export type OpenStorage = (config: StorageConfig) => Promise<BlockStore> | BlockStore;
 
 const kinds = new Map<string, OpenStorage>([['spread', openSpread]]);

@@ -13,6 +13,7 @@ export interface TestTools {
   readonly it: (name: string, body: () => Promise<void>) => void;
 }
 
+/** Options of `storageSuite`. */
 export interface StorageSuiteOptions {
   /** Opens a storage that is empty. The suite closes it. */
   readonly open: () => Promise<BlockStore> | BlockStore;

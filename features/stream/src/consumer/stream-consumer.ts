@@ -70,6 +70,7 @@ import { addConsumer, removeConsumer } from './open-consumers.ts';
 import { PendingRetries } from './pending-retries.ts';
 import type { Handler, RetryOptions, StreamEvent } from './stream-event.ts';
 
+/** Options of `StreamConsumer.open`. */
 export interface StreamConsumerOptions {
   /** The event system. It stays open when the consumer is closed. */
   readonly subscriber: Subscriber;

@@ -3,6 +3,7 @@ import type { CallOptions, ObjectRef } from '@muster/store';
 import type { Delivery } from '../events.ts';
 import { eventBytes, type Frame, type PackedEvent } from '../frame.ts';
 
+/** Options of `event.retry`. */
 export interface RetryOptions {
   /** Milliseconds before the next attempt. Later events go first meanwhile. Default: the consumer's `backoff`, during which they wait. */
   readonly after?: number | undefined;

@@ -47,6 +47,7 @@ export type DispatchedJob<Args, Result> = (
   options: { readonly signal: AbortSignal },
 ) => PromiseLike<Result>;
 
+/** The counts of the events that a `dispatch` has handled, and of those that are left. */
 export interface DispatchProgress {
   /** Events whose job has succeeded, unless `onResult` has retried or rejected them. */
   readonly done: number;
@@ -60,6 +61,7 @@ export interface DispatchProgress {
   readonly behind: number;
 }
 
+/** Options of `dispatch`. */
 export interface DispatchOptions<T, Args, Result> {
   /** Jobs at a time. Default 8. */
   readonly concurrency?: number | undefined;

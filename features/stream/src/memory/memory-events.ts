@@ -22,6 +22,7 @@ import { holding, orUnsent } from '../pause.ts';
 import type { StoredMessage, Group } from './group.ts';
 import { Topic } from './topic.ts';
 
+/** Options of `new MemoryEvents`. */
 export interface MemoryEventsOptions {
   /** Named in errors. Default `memory`. */
   readonly name?: string | undefined;

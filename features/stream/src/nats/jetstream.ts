@@ -54,6 +54,7 @@ import {
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
+/** Options of `jetStream`. */
 export interface JetStreamEventsOptions extends NatsEventsOptions, JetStreamOptions {
   /** Where events are stored, when a topic is made. Default `file`. */
   readonly storage?: 'file' | 'memory' | undefined;

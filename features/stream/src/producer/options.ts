@@ -6,6 +6,7 @@ import { aClock, amountOf, anAmount, aPublisher, aStore, aSyncFunction, mustBe, 
 import type { Publisher, TopicSettings } from '../events.ts';
 import type { Batch } from './outbox.ts';
 
+/** Options of `new StreamProducer`. */
 export interface StreamProducerOptions extends TopicSettings {
   /** The event system. It stays open when the producer is closed. */
   readonly publisher: Publisher;

@@ -40,6 +40,7 @@ import { FullTopicWatch } from './full-topic.ts';
 import { checked, type StreamProducerOptions } from './options.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
 
+/** Options of `producer.send`. */
 export interface SendOptions {
   /** Small data that consumers see without fetching the value. */
   readonly metadata?: unknown;

@@ -15,6 +15,7 @@ import type { Clock, ErrorCode, Rules } from '@muster/base';
 import { warn } from '../warning.ts';
 import * as scripts from './scripts.ts';
 
+/** Options of `redisStreams` and `redisPubSub`. */
 export interface RedisEventsOptions extends RedisOptions {
   /** Named in errors. Default `redis`. */
   readonly name?: string | undefined;

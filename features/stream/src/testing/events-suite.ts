@@ -13,6 +13,7 @@ export interface TestTools {
   readonly it: (name: string, body: () => Promise<void>) => void;
 }
 
+/** Options of `eventsSuite`. */
 export interface EventsSuiteOptions {
   /** Opens an event system. The suite closes it, and uses new topics in each test. */
   readonly open: () => Promise<EventSystem> | EventSystem;

@@ -19,11 +19,13 @@ import { Transaction } from './transaction.ts';
 import { rootId, volatileId } from './tree.ts';
 import { givenFields } from './values.ts';
 
+/** Options of `document.update`. */
 export interface UpdateOptions extends Scope {
   /** Maximum number of attempts if others change meanwhile what it reads or writes. Default 10. */
   readonly attempts?: number | undefined;
 }
 
+/** Options of `document.watch`. */
 export interface WatchOptions {
   /** Begin behind this revision. Default: the present one. */
   readonly after?: number | undefined;

@@ -41,6 +41,7 @@ export type DocumentEvent =
   /** Empties the part that is not persistent. */
   | { readonly is: 'clear' };
 
+/** A node of the document that was inserted, changed or removed. */
 export interface NodeChange {
   readonly is: 'inserted' | 'changed' | 'removed';
   readonly id: string;

@@ -39,6 +39,7 @@ export interface DocumentNode {
   readonly revision: number;
 }
 
+/** Options of `substitute`, which puts values of the document into a text. */
 export interface TextOptions {
   /** Between several values of one path. Default: a space. */
   readonly separator?: string | undefined;

@@ -7,8 +7,10 @@
  */
 import type { Plan } from './plan.ts';
 
+/** The state of a step in an execution. */
 export type StepState = 'waiting' | 'running' | 'committing' | 'stopping' | 'done' | 'failed' | 'cancelled' | 'held';
 
+/** The status of a workflow. */
 export type RunStatus = 'running' | 'completed' | 'failed' | 'cancelled' | 'paused';
 
 export interface Failure {

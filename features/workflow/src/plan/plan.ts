@@ -7,6 +7,7 @@ import type { Change, Changes, Known } from './changes.ts';
 import { changesOf, followersOf, unkept } from './changes.ts';
 import { bad } from './registration.ts';
 
+/** Options of `engine.plan`, which `engine.execute` takes too. */
 export interface PlanOptions {
   /** Start here; what was completed from here on is undone. Default: after all that is completed. */
   readonly from?: string | undefined;
@@ -22,6 +23,7 @@ export interface PlanOptions {
   readonly changed?: 'again' | 'keep' | 'refuse' | undefined;
 }
 
+/** What a plan does with one step, and why. */
 export interface PlannedStep {
   readonly name: string;
   /** `keep`: it is completed. `hold`: it is behind the pause. */
@@ -30,6 +32,7 @@ export interface PlannedStep {
   readonly why: string;
 }
 
+/** What an execution would keep, undo and run. `engine.plan` returns it. */
 export interface Plan {
   readonly steps: readonly PlannedStep[];
   /** Completed checkpoints that are undone first, the last one first. */

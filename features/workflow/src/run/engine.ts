@@ -45,11 +45,13 @@ import { RunHandle } from './run-handle.ts';
 import type { ListedRun, Command, ResourceOptions, Resources } from './records.ts';
 import type { Opening } from './runs.ts';
 
+/** Options of `new Engine`. */
 export interface EngineOptions extends RunOptions {
   /** The command line with which `muster runs resume` continues the run. Default: none. */
   readonly command?: readonly string[] | undefined;
 }
 
+/** Options of `engine.execute`. */
 export interface ExecuteOptions extends PlanOptions {
   /** Run the checkpoints with `ctx.isDryRun`, and keep nothing of what they do to the document. Default: false. */
   readonly dryRun?: boolean | undefined;

@@ -6,6 +6,7 @@ import { fitting } from '@muster/base';
 /** The levels of log lines, from the lowest to the highest. */
 
 export const levels = ['debug', 'info', 'warn', 'error'] as const;
+/** The level of a line in a workflow's log. */
 export type Level = (typeof levels)[number];
 
 /** A line as its job wrote it. */
@@ -34,11 +35,13 @@ export interface LogLine extends JobLine {
 /** A conflict after which the checkpoint runs again is no error. */
 export const repeated = { level: 'warn', todo: 'The checkpoint runs again.' } as const;
 
+/** A line of a workflow's log, with its position there. */
 export interface RunLine extends LogLine {
   /** Its position in the log, counted from 1. */
   readonly position: number;
 }
 
+/** Which lines of a workflow's log to read. */
 export interface LineFilter {
   /** Begin behind this position. */
   readonly after?: number | undefined;

@@ -13,6 +13,7 @@ import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { RunState } from './run-state.ts';
 
+/** The state and progress of one step. */
 export interface StepView {
   readonly name: string;
   readonly state: StepState;
@@ -30,6 +31,7 @@ export interface RunView {
   readonly steps: readonly StepView[];
 }
 
+/** The status of a workflow, who executes it, and how far its steps are. */
 export interface Overview {
   readonly name: string;
   /** `unknown`: nobody has executed a run of this name. */

@@ -113,6 +113,7 @@ export type Command =
   | { readonly is: 'cancel' | 'pause' }
   | { readonly is: 'level'; readonly checkpoint: string | undefined; readonly level: Level };
 
+/** A workflow's entry in the list of runs. */
 export interface ListedRun {
   readonly name: string;
   readonly status: RunStatus;

@@ -18,6 +18,7 @@ import { remove } from './removal.ts';
 import { valuesIn } from './rows.ts';
 import type { ListedRun, Command, Resources } from './records.ts';
 
+/** Options of `new Run`. */
 export interface RunOptions {
   /** The name of the run. Another process continues a run by its name. */
   readonly run: string;

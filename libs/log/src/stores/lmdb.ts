@@ -21,6 +21,7 @@ import { checkBeforeOpening, enter } from './lmdb-users.ts';
 import { checkStore } from './options.ts';
 import { recover, WriteAhead, type LateBackend } from './write-ahead.ts';
 
+/** Options of `lmdbLogs`. */
 export interface LmdbLogsOptions extends LogSeams {
   /** The directory for the database. It must belong to the caller, and is created with mode 0700 if it is missing. */
   readonly directory: string;

@@ -33,6 +33,7 @@ import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
 
+/** Options of `natsLogs`. */
 export interface NatsLogsOptions extends LogSeams, NatsOptions, JetStreamOptions {
   /** Writes although the stream is unexpectedly in memory, or deletes messages at a limit. Default false: such writes fail. */
   readonly trustServer?: boolean | undefined;

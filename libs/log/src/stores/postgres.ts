@@ -37,6 +37,7 @@ import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
 import { Notices } from './postgres-notices.ts';
 
+/** Options of `postgresLogs`. */
 export interface PostgresLogsOptions extends PostgresOptions, LogSeams {
   /** Named in errors. Default `postgres`. */
   readonly name?: string;

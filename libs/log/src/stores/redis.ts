@@ -12,6 +12,7 @@ import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
 
+/** Options of `redisLogs`. */
 export interface RedisLogsOptions extends RedisOptions, LogSeams {
   /** Named in errors. Default `redis`. */
   readonly name?: string;

@@ -10,6 +10,7 @@ export interface TestTools {
   readonly it: (name: string, body: () => Promise<void>) => void;
 }
 
+/** Options of `logSuite`. */
 export interface LogSuiteOptions {
   /** Opens a store that has no logs. The suite closes it. */
   readonly open: () => Promise<LogStore> | LogStore;

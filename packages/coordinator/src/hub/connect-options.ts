@@ -99,6 +99,7 @@ export interface ConnectOptions {
   readonly seams?: Partial<Seams>;
 }
 
+/** Where a service accepts nodes that dial it: the option `accept` of `connect`. */
 export interface AcceptOptions {
   /** The address and port on which to listen, such as `0.0.0.0:7200`. */
   readonly listen: string;

@@ -5,6 +5,7 @@ import { isIPv6 } from 'node:net';
 import type { NodeSource } from './node-source.ts';
 import { anInterval, defaultInterval, pollingSource } from './node-source.ts';
 
+/** Options of `nodesFromDns`. */
 export interface DnsSourceOptions {
   /** Interval between two queries in ms. Default: 5000. */
   readonly every?: number;

@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 import { anInterval, defaultInterval, pollingSource } from './node-source.ts';
 
+/** Options of `nodesFromFile`. */
 export interface FileSourceOptions {
   /** Interval between two reads of the file in ms. Default: 5000. */
   readonly every?: number;

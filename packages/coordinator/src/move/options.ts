@@ -35,6 +35,7 @@ export interface MoveOptions {
   readonly signal?: AbortSignal;
 }
 
+/** How far `moveShards` has come. */
 export interface MoveProgress {
   /** `wait`: for another mover, for services to learn of a split, or for jobs that still read a retired replica or write to a moving one at `node`. */
   readonly step: 'wait' | 'copy' | 'switch' | 'drop';

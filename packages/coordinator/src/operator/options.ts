@@ -10,6 +10,7 @@ import { isNodeSource } from '../members/node-source.ts';
 /** An `observer` cannot change anything. */
 export type OperatingRole = 'operator' | 'observer';
 
+/** Options of `operate`. */
 export interface OperateOptions {
   /** The addresses of worker nodes, e.g. `ws://127.0.0.1:7101`, or a source of lists as for `connect`. */
   readonly nodes: readonly string[] | NodeSource;

@@ -41,6 +41,7 @@ export interface RingNode {
   readonly labels?: Readonly<Record<string, string>>;
 }
 
+/** Options of `ring`. */
 export interface RingOptions {
   /** Number of ranges of equal size, 1 to 4,096. */
   readonly shards: number;

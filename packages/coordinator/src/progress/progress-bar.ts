@@ -15,6 +15,7 @@ export interface ProgressStream {
   on?(event: 'error', heard: () => void): unknown;
 }
 
+/** Options of `progressBar`. */
 export interface ProgressOptions {
   /** Default: standard error. */
   readonly stream?: ProgressStream;
@@ -28,6 +29,7 @@ export interface ProgressOptions {
   readonly clock?: Clock;
 }
 
+/** A bar in the terminal, from `progressBar`. Pass its `onProgress` to a request. */
 export interface ProgressBar extends Disposable {
   /** Takes what jobs report with `ctx.progress(done)` or `ctx.progress({ done, total })`. Pass it to a request. */
   readonly onProgress: (value: unknown, part: number | string | undefined, from: NoticeSource) => void;

@@ -15,11 +15,13 @@ export interface Format<Row> {
   readonly idle?: { readonly ms: number; readonly text: string };
 }
 
+/** Options of `sendNdjson` and `ndjsonResponse`. */
 export interface NdjsonOptions<Row> {
   /** A row as one line of text. Default: JSON, with a bigint as a number, or as a string if a client would round it. */
   readonly stringify?: (row: Row) => string;
 }
 
+/** Options of `sendSse` and `sseResponse`. */
 export interface SseOptions<Row> {
   /** A row as text. Default: JSON, with a bigint as a number, or as a string if a client would round it. */
   readonly stringify?: (row: Row) => string;

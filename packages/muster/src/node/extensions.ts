@@ -6,6 +6,7 @@ import type { StorageOptions } from '@muster/actor/node';
 import { forkRunner } from './programs.ts';
 import type { Embedding } from './rules.ts';
 
+/** Options of `startNode`. */
 export interface NodeOptions extends BaseNodeOptions, StorageOptions {
   /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
   readonly hasService?: boolean;

@@ -40,6 +40,7 @@ export interface ConnectorSeams {
   readonly report?: ((text: string) => void) | undefined;
 }
 
+/** Options of `new BackendConnector`. */
 export interface BackendConnectorOptions extends ConnectorSeams {
   readonly config: ConnectorConfig;
   readonly capabilities: Omit<Capabilities, 'deferrable'>;

@@ -54,6 +54,7 @@ export interface Backend {
   codeOf?(error: unknown): StoreErrorCode | undefined;
 }
 
+/** One object of a batch that a backend writes. */
 export interface BackendItem {
   readonly id: string;
   readonly bytes: Uint8Array;

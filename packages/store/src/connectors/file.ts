@@ -30,6 +30,7 @@ import {
   type FileCalls,
 } from './whole-file.ts';
 
+/** Options of `fileConnector`. */
 export interface FileConnectorOptions extends ConnectorSeams {
   /** The directory for the objects. It must belong to the caller, and is created with mode 0700 if it is missing. */
   readonly directory: string;

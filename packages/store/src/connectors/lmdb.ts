@@ -12,6 +12,7 @@ import type { Connector } from '../connector.ts';
 import { checkConnector, someBytes } from '../backend/connector-rules.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
+/** Options of `lmdbConnector`. */
 export interface LmdbConnectorOptions extends ConnectorSeams {
   /** The directory for the database. It must belong to the caller, and is created with mode 0700 if it is missing. */
   readonly directory: string;

@@ -28,6 +28,7 @@ export interface Choice {
   readonly policy?: Policy;
 }
 
+/** Options of `multiConnector`. */
 export interface MultiConnectorOptions extends ConnectorSeams {
   readonly connectors: readonly Choice[];
   /** Its name in keys and errors. Default: `multi`. */

@@ -24,6 +24,7 @@ import { checkConnector } from '../backend/connector-rules.ts';
 import { WriteOrder } from '../backend/write-order.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
+/** Options of `natsConnector`. */
 export interface NatsConnectorOptions extends ConnectorSeams, NatsOptions, JetStreamOptions {
   /** Named in keys and errors. Default `nats`. */
   readonly name?: string;

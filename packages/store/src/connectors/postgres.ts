@@ -19,6 +19,7 @@ import { WriteOrder } from '../backend/write-order.ts';
 import type { Connector } from '../connector.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
+/** Options of `postgresConnector`. */
 export interface PostgresConnectorOptions extends PostgresOptions, ConnectorSeams {
   /** Named in keys and errors. Default `postgres`. */
   readonly name?: string;

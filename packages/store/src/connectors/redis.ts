@@ -10,6 +10,7 @@ import { anyText, checkConnector, someTime } from '../backend/connector-rules.ts
 import { WriteOrder } from '../backend/write-order.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
+/** Options of `redisConnector`. */
 export interface RedisConnectorOptions extends RedisOptions, ConnectorSeams {
   /** Named in keys and errors. Default `redis`. */
   readonly name?: string;

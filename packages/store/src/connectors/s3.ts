@@ -10,6 +10,7 @@ import type { StoreErrorCode } from '../errors.ts';
 import { addressOf } from './s3-address.ts';
 import { Refused, S3Requests, type S3Response } from './s3-requests.ts';
 
+/** Options of `s3Connector`. */
 export interface S3ConnectorOptions extends ConnectorSeams {
   /** The URL of the store, such as `https://s3.eu-central-1.amazonaws.com` or `http://127.0.0.1:9000`. */
   readonly endpoint: string;

@@ -9,6 +9,7 @@ import { ServerConnector } from '../server/server-connector.ts';
 import { ownSeams, tickClockOf, type ServerSettings } from '../server/settings.ts';
 import { findObjectServer, startObjectServer } from '../server/start.ts';
 
+/** Options of `serverConnector`. */
 export interface ServerConnectorSettings extends ServerSettings, ConnectorSeams {
   /** Its name in errors. Default: `server`. */
   readonly name?: string;

@@ -10,6 +10,7 @@ import { knownLazy } from './known.ts';
 /** The type of the value, so that `typeof` and `Array.isArray` are correct before it was fetched. */
 export type Shape = 'object' | 'array' | 'function';
 
+/** Options of `lazy`. */
 export interface LazyOptions {
   /** Default: `object`. */
   readonly shape?: Shape | undefined;

@@ -35,7 +35,9 @@ export interface ObjectTableOptions {
 
 /** Why an object does not exist. `missing`: unknown or forgotten. `lost`: it belongs to another incarnation. */
 export type Absence = 'missing' | 'evicted' | 'lost';
+/** The bytes of an object, or why there are none. */
 export type Found = { readonly is: 'here'; readonly bytes: Uint8Array } | { readonly is: Absence };
+/** The outcome of a drop. `foreign`: the object belongs to another session. */
 export type Dropped = 'dropped' | 'foreign' | Absence;
 
 export interface ObjectTableStats {

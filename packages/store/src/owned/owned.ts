@@ -15,6 +15,7 @@ export interface OwnOptions extends CallOptions {
   readonly ms?: number | undefined;
 }
 
+/** Options of calls that borrow or move an owned object. */
 export interface BorrowOptions extends CallOptions {
   /** The borrow ends this long after the borrower's process has died, in ms. Default: 10,000. */
   readonly ms?: number | undefined;

@@ -40,6 +40,7 @@ interface Sending {
   readonly isLast: boolean;
 }
 
+/** Options of `topic`, which opens a topic for writing. */
 export interface TopicOptions extends CallOptions {
   /** Number of values to send together. Default: 1. */
   readonly batch?: number | undefined;
@@ -47,6 +48,7 @@ export interface TopicOptions extends CallOptions {
   readonly ms?: number | undefined;
 }
 
+/** Options of `follow`, which reads a topic. */
 export interface FollowOptions extends CallOptions {
   /** Removes values after reading them, for a topic with a single reader. Default: they stay for other readers. */
   readonly drop?: boolean | undefined;

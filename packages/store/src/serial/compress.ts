@@ -5,8 +5,10 @@ import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { argumentOf, headerBytes, Tag, tagOf, withHeader } from './form.ts';
 
+/** The algorithms with which a store can compress values. */
 export type Algorithm = 'zstd' | 'brotli' | 'gzip';
 
+/** Which values a store compresses, and with which algorithm. */
 export interface CompressOptions {
   /** Objects above this number of bytes are compressed if that saves at least a tenth. */
   readonly above: number;

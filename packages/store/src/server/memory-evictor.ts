@@ -11,6 +11,7 @@ export const entryCost = 256;
  * least recently used first. `spill`: moves the least recently used objects to a disk.
  */
 export const policies = ['refuse', 'evict', 'spill'] as const;
+/** What an object server does when its memory is full. */
 export type WhenFull = (typeof policies)[number];
 
 export interface MemoryEvictorOptions {

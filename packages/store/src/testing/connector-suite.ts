@@ -22,6 +22,7 @@ export interface TestTools {
 
 type Open = () => Promise<Connector> | Connector;
 
+/** Options of `connectorSuite`. */
 export interface SuiteOptions {
   /** Opens a connector to an empty store. The suite closes it. */
   readonly open: Open;

@@ -9,6 +9,7 @@ import { StoreError } from '../errors.ts';
 import type { Owned } from './owned.ts';
 import { pattern, same } from './pattern.ts';
 
+/** The faults from which `connectorSuite` expects a connector to recover. */
 export interface FaultOptions {
   /**
    * Opens a connector to its own store. Its calls should have a timeout of at most one second. Pass `report`, which receives outages, to

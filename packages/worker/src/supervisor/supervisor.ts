@@ -26,6 +26,7 @@ class KeepAlive {
   }
 }
 
+/** Options of a supervisor: its rules for restarts, and a listener for its events. */
 export interface SupervisorOptions extends SupervisorRules {
   /** Receives the events in order. Errors that it throws are uncaught. Default: none. */
   readonly on?: ((event: SupervisorEvent) => void) | undefined;

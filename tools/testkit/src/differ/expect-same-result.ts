@@ -20,6 +20,7 @@ type AnswerOf<J> = Verb<J> extends (...args: never) => infer Answer ? Answer : n
 /** The type of a row for a generator, or of the value for a function. */
 type ResultOf<J> = AnswerOf<J> extends AsyncIterable<infer Row> ? Row : Awaited<AnswerOf<J>>;
 
+/** Options of `expectSameResult`. */
 export interface SameResultOptions<Jobs, Name extends keyof ClusterJobs<Jobs>> {
   /** A cluster whose nodes have loaded the same module. */
   readonly cluster: Cluster<Jobs>;

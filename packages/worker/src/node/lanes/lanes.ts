@@ -4,6 +4,7 @@ import type { Slot } from './lane.ts';
 import { Lane } from './lane.ts';
 import type { LaneWatch } from './lane-watch.ts';
 
+/** How many jobs of a lane a node runs and lets wait, and their limits. */
 export interface LaneOptions {
   /** Maximum number of running jobs. Default 64. */
   readonly concurrency?: number;

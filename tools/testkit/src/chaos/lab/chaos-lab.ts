@@ -42,6 +42,7 @@ import { Timeline } from './timeline.ts';
 import type { Verdict } from './verdict.ts';
 import { findingsIn, findingsOf, waitForVerdict } from './verdict.ts';
 
+/** Options of `chaosLab`. */
 export interface ChaosLabOptions {
   /** Number of nodes, which are called `n1`, `n2`, …, or their names. */
   readonly nodes: number | readonly string[];
@@ -69,6 +70,7 @@ export interface ChaosLabOptions {
   readonly coordinator?: boolean;
 }
 
+/** How long a lab waits for processes to be gone. */
 export interface Within {
   /**
    * The time limit in ms. It counts from the end of the work's caller, or from this call if the lab has not seen that

@@ -38,6 +38,7 @@ function statOf(pid: number): Stat | undefined {
   return { pid, parent: Number(parent), state, start: Number(rest[17]), ticks: Number(rest[9]) + Number(rest[10]) };
 }
 
+/** Whether a process with this id runs. */
 export function isAlive(pid: number): boolean {
   return statOf(pid) !== undefined;
 }

@@ -21,6 +21,7 @@ export interface ProxyEvent {
   readonly [fact: string]: unknown;
 }
 
+/** Options of `Proxy.open`. */
 export interface ProxyOptions {
   /** The seed for jitter and corrupted bits. */
   readonly seed?: number | string;
