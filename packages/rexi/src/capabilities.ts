@@ -83,7 +83,8 @@ export const capabilities: Readonly<
     'Says, or asks for, the release of jobs: `release` in `session-accepted`, `jobs-changed` and `cast`, and `runs-on`.',
   'child-casts': 'Says, or reads, which casts a job has asked for: `isChild` in `cast`.',
   'kept-files': 'Keeps files of a job until its `kill`, or sends that when its parent ends (section 4.1).',
-  'start-defaults': 'Says, or reads, whether a node has `--defaults start`: `defaults` in `session-accepted`.',
+  'start-defaults':
+    'Says, or reads, whether a node has the defaults of `Cluster.start`: `defaults` in `session-accepted`.',
   'large-casts': 'Reads a `cast` above `message` also if it has added fields (section 3).',
   'late-work': 'Says, or reads, whether work goes on after the replies of a session: `late-work`.',
   attachments:

@@ -32,7 +32,7 @@ export const defaults = {
   windowBudget: 67_108_864,
   /** Largest frame. */
   frame: 65_536,
-  /** The initial limit on bytes that are sent but not acknowledged. With a peer that acknowledges on request, an eighth of it applies. */
+  /** An eighth of this is the initial limit on bytes that are sent but not acknowledged. */
   inFlight: 262_144,
   /** The largest value to which that limit grows. */
   inFlightMax: 4_194_304,

@@ -12,6 +12,10 @@ export interface Sources {
   readonly closeCodes: string;
 }
 
+const names = Object.keys(capabilities);
+/** Every peer has these, so the specification describes what they stand for without a condition. */
+const required = names.slice(0, names.indexOf('large-casts') + 1);
+
 /** The generated parts of the specification, by the names in their markers. */
 export function protocolTables(sources: Sources): Record<string, string> {
   return {
@@ -47,7 +51,7 @@ function message(type: MessageType, source: string): string {
     meaning: of(name),
   }));
   const whom = from.length === 6 ? 'everybody' : from.join(', ');
-  const when = needs === undefined ? '' : `, with \`${needs}\``;
+  const when = needs === undefined || required.includes(needs) ? '' : `, with \`${needs}\``;
   return `#### ${tag} \`${type}\`: ${lane}, from ${whom}${when}\n\n${says}\n\n${fieldsOf(rows)}`;
 }
 
@@ -67,7 +71,8 @@ function abbreviated(says: string): string {
     .replaceAll('u32 count of at most 4096, then each:', 'list of')
     .replaceAll('u32 length, then bytes', 'binary')
     .replaceAll('u8, 0 or 1; behind 1:', 'optional')
-    .replaceAll('u8, 0 or 1', 'flag');
+    .replaceAll('u8, 0 or 1', 'flag')
+    .replace(/ with `([\w-]+)`/, (condition, name: string) => (required.includes(name) ? '' : condition));
 }
 
 function operationTable(): string {
@@ -98,8 +103,14 @@ function prose(text: string): string {
 }
 
 function capabilityTable(): string {
-  const rows = Object.entries(capabilities).map(([name, says]) => `| \`${name}\` | ${says} |`);
-  return ['| capability | who has it |', '| --- | --- |', ...rows].join('\n');
+  const optional = Object.entries(capabilities).filter(([name]) => !required.includes(name));
+  return [
+    `Every side must announce these: ${required.map((name) => `\`${name}\``).join(', ')}.`,
+    '',
+    '| optional capability | who has it |',
+    '| --- | --- |',
+    ...optional.map(([name, says]) => `| \`${name}\` | ${says} |`),
+  ].join('\n');
 }
 
 function closeCodes(source: string): string {

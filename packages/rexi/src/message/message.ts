@@ -36,7 +36,7 @@ export interface SessionAccepted {
   readonly jobs: readonly JobTraits[];
   /** The node's labels, such as its zone. */
   readonly labels: readonly { readonly name: string; readonly value: string }[];
-  /** `start`. Absent: a node of 0.6 that has other defaults than `Cluster.start`. */
+  /** `start`. Absent: the node has other defaults than `Cluster.start`. */
   readonly defaults?: string | undefined;
   /** Milliseconds since the node's process was started. Absent: it was not said. */
   readonly age?: number | undefined;

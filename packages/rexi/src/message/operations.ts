@@ -164,7 +164,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     changes: false,
     says: 'The actors of the node, those with the most waiting messages first.',
     takes:
-      '`{limit?, kind?}`: 1 to 4096, default 1000; only of this kind. Or `{limit?, search, after?}`: those whose `kind/key` contains `search`, also in other copies of the service; with `after`, those behind this name in the order of names, also stored ones. A node of 0.6 refuses both fields',
+      '`{limit?, kind?}`: 1 to 4096, default 1000; only of this kind. Or `{limit?, search, after?}`: those whose `kind/key` contains `search`, also in other copies of the service; with `after`, those behind this name in the order of names, also stored ones. A node may refuse both fields',
     answers:
       '`{actors, more, unsearched?}`: a list of `{kind, key, phase, waiting, running, restarts, age, cause?, linked, copy?}`, and a list of `{place, why}`',
   },
