@@ -195,7 +195,9 @@ ${table(['name', 'default', 'meaning'], constants)}
 `;
 }
 
-const fenced = (text) => `\`\`\`\n${text.trimEnd()}\n\`\`\``;
+/** A flag that is accepted only so that existing scripts keep working. */
+const idleFlag = /^ {2}--\S+(?: \S+)? +(?:changes nothing|has no effect): .*\n/gm;
+const fenced = (text) => `\`\`\`\n${text.replaceAll(idleFlag, '').trimEnd()}\n\`\`\``;
 /** A flag in a help text, with all lines of its description. The flags of TLS refer to each other, so they count as one. */
 const flagEntry = /^TLS:\n(?: .*\n)+|^ {2}--.*\n(?: {3,}\S.*\n)*/gm;
 const emptyGroup = /^\S.*:\n(?:\n|(?![^]))/gm;

@@ -51,7 +51,7 @@ const subcommands = new Subcommands<Action>('muster topics', {
   },
   move: {
     words: 'TOPIC',
-    says: 'gives a NATS topic of an earlier release the retention "limits"; stop its producers and consumers first',
+    says: 'changes the retention of a NATS topic from "interest" to "limits"; stop its producers and consumers first',
     run: move,
   },
 });
