@@ -152,3 +152,13 @@ describe('The default folder', () => {
     },
   );
 });
+
+it('A statement over files needs no folder in production', async () => {
+  const project = new Project(`import { declareTables } from 'muster/sql';
+    export const tables = declareTables({ files: { sales: 'sales.csv' } });`);
+  project.write('sales.csv', 'city,amount\nOslo,2\nLima,3\n');
+  const body = `const { query, sql } = await import('muster/sql');
+    const cluster = await start();
+    return outcome(query(cluster, sql.raw('SELECT sum(amount)::INT AS total FROM sales')).toArray()).finally(() => cluster.close());`;
+  expect(await run(project, body, production)).toEqual([{ total: 5 }]);
+});

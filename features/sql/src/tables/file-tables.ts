@@ -2,7 +2,7 @@
 import { existsSync, type Stats, statSync } from 'node:fs';
 import { mkdir, truncate } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { LruCache } from '@muster/base';
+import { LruCache, orUndefined } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { clone } from '../files.ts';
 import type { Declaration, FileSource } from './declaration.ts';
@@ -220,17 +220,22 @@ export class FileTables implements Tables {
     let list = lists.get(version);
     if (list === undefined) {
       const { path, format, options: given } = this.#sourceOf(table);
-      const { tmpDir, dataDir, shard } = this.#ctx;
+      const { tmpDir, shard } = this.#ctx;
       const hasFormat = format !== undefined;
       const analyser = { session: this.#session, kind, given, table, hasFormat, tmpDir, shapes: new Map() };
       const identity = [table, typeof path === 'function' ? shard?.id : path, kind, printed(given)];
       list = await (kind === 'parquet'
         ? parquetList(analyser, all, open)
-        : textList(analyser, all, cachePathOf(dataDir, identity)));
+        : textList(analyser, all, cachePathOf(this.#cacheFolder(), identity)));
       lists.set(version, list, version.length + JSON.stringify(list).length);
     }
     this.#seen.set(table, { list, version });
     return list;
+  }
+
+  /** A node in production may have no folder that lasts. Its cache then goes with the process. */
+  #cacheFolder(): string {
+    return orUndefined(() => this.#ctx.dataDir) ?? dirname(this.#ctx.tmpDir);
   }
 
   async #sample(table: string, key: string): Promise<Found> {
