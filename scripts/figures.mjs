@@ -16,7 +16,7 @@ const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
 const head = `# All figures
 
 \`npm run figures\` measures and writes this page. [Figures](../../docs/reference/figures.md) says how to read it. A ratio of 2 means that Muster is twice as
-good, whether more is better or less. \`npm run bench\` also shows the memory store, \`exists\` and \`evict\`, and each query that is split by hand.
+good, whether more is better or less. \`npm run bench\` also shows the memory store, \`exists\` and \`evict\`, and each query of TPC-H.
 
 Many results are not for default jobs, but for another [isolation](../../docs/guides/isolation.md):
 
@@ -118,7 +118,8 @@ function verdict(ratio) {
 }
 
 /** Results that say little beside their neighbours. Only `npm run bench` shows them. */
-const details = /^\| `(?:queries\/(?:tpch|statement\/ten)\/q\d|store\/(?:memory|\w+\/exists|\w+\/evict)\/).*\n/gm;
+const details =
+  /^\| `(?:queries\/(?:tpch|statement\/(?:ten|tpch|one-node))\/q\d|store\/(?:memory|\w+\/exists|\w+\/evict)\/).*\n/gm;
 
 /** The results that are worse than their first rival, the widest gap first. */
 function gapsIn(text) {

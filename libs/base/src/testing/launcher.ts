@@ -2,7 +2,8 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { chownSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { chownSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 
 /** A real server on loopback, which ends with this process at the latest. */
@@ -67,7 +68,8 @@ export async function start(given: Command): Promise<TestServer & { pid(): numbe
     },
     async stop() {
       await server.end();
-      rmSync(dir, { recursive: true, force: true, maxRetries: 10 });
+      // A child with which Redis saves may still create a file. Unlike `rmSync`, each retry of `rm` lists the folder again.
+      await rm(dir, { recursive: true, force: true, maxRetries: 10 });
     },
   };
 }
