@@ -155,13 +155,13 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     });
     const trapped = 'SELECT median(cents), count(trap + 1) FROM orders';
 
-    // Only SQLite lets a text pass for a number.
-    const passing = [
-      'SELECT count(*) FROM items JOIN orders ON id = order_id AND trap > 50',
-      'SELECT count(*) FROM items WHERE order_id IN (SELECT id FROM orders WHERE trap > 50)',
-      'SELECT id FROM orders WHERE trap > 50 ORDER BY id LIMIT 3',
-    ];
-    it.each(kind === 'sqlite' ? passing : [])('refuses %s, whose filter would pass it', async (text) => {
+    it
+      .runIf(kind === 'sqlite')
+      .each([
+        'SELECT count(*) FROM items JOIN orders ON id = order_id AND trap > 50',
+        'SELECT count(*) FROM items WHERE order_id IN (SELECT id FROM orders WHERE trap > 50)',
+        'SELECT id FROM orders WHERE trap > 50 ORDER BY id LIMIT 3',
+      ])('refuses %s, whose filter would pass it', async (text) => {
       await expect(shop.rows(text)).rejects.toThrow(/"trap" of "orders" counts as/);
     });
 
@@ -194,21 +194,17 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A statement over shard
     await work().finally(() => shop.one.run("SET TimeZone = 'UTC'"));
   };
 
-  // SQLite has no time zones.
-  it.each(kind === 'postgres' ? ['Europe/Berlin'] : [])(
-    'groups by the days of %s, unless DuckDB begins them at another time',
-    (zone) =>
-      inZone(zone, async () => {
-        const text =
-          "SELECT paid::DATE, count(*) FROM orders WHERE created < TIMESTAMPTZ '2024-04-09 12:00Z' GROUP BY 1";
-        expect(await expectSameWithPlan(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
-        const night = "INSERT INTO orders (id, paid) VALUES (100, '2024-03-20 22:30Z'), (100, '2024-03-20 23:30Z')";
-        await shop.one.run(night);
-        await shop.write((at) => (at === shop.indexOf(100) ? night : 'SELECT 1'));
-        expect(
-          await expectSameWithPlan('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' }),
-        ).toContain('PostgreSQL begins a day at another time');
-      }),
+  it.runIf(kind === 'postgres')('groups by the days of a zone, unless DuckDB begins them at another time', () =>
+    inZone('Europe/Berlin', async () => {
+      const text = "SELECT paid::DATE, count(*) FROM orders WHERE created < TIMESTAMPTZ '2024-04-09 12:00Z' GROUP BY 1";
+      expect(await expectSameWithPlan(text, { tables: 'inBerlin' })).not.toMatch(/in the database|a first plan/);
+      const night = "INSERT INTO orders (id, paid) VALUES (100, '2024-03-20 22:30Z'), (100, '2024-03-20 23:30Z')";
+      await shop.one.run(night);
+      await shop.write((at) => (at === shop.indexOf(100) ? night : 'SELECT 1'));
+      expect(
+        await expectSameWithPlan('SELECT paid::DATE, count(*) FROM orders GROUP BY 1', { tables: 'atOdds' }),
+      ).toContain('PostgreSQL begins a day at another time');
+    }),
   );
 
   it.each([

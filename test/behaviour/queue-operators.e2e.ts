@@ -139,7 +139,8 @@ describe('The dashboard', () => {
     expect(await act({ op: 'pause' })).toBe(403);
     role = 'operator';
     expect([await act({ op: 'pause', queue: 'echo' }), await act({ op: 'retry' })]).toEqual([400, 400]);
-    expect([await act({ op: 'pause' }), await act({ op: 'retry', id, state: 'failed' })]).toEqual([200, 200]);
+    const jobs = [[id, Number((await mails.get(id))?.endedAt)]];
+    expect([await act({ op: 'pause' }), await act({ op: 'retry', jobs, state: 'failed' })]).toEqual([200, 200]);
     expect(await mails.stats()).toMatchObject({ isPaused: true, waiting: 1 });
     expect(await act({ op: 'resume' })).toBe(200);
     await page.close();

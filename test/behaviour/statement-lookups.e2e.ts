@@ -146,18 +146,15 @@ for (const [kind, { isMissing, setup, usual, unusual }] of Object.entries(kinds)
       expect(await row()).toMatchObject({ c0: '1.0' });
     });
 
-    it.each(kind === 'postgres' ? ['mood'] : [])(
-      'notices another type of a column, and another label of the enum %s',
-      async (name) => {
-        const ask = (): Promise<unknown> => shop.rows('SELECT c0, c1 FROM odd WHERE k = 0');
-        await fill(shop, { int: ['1'], [name]: texts('sad') });
-        expect(await ask()).toEqual([{ c0: 1, c1: 'sad' }]);
-        await shop.write(() => 'ALTER TABLE odd ALTER c0 TYPE bigint');
-        expect(await ask()).toEqual([{ c0: 1n, c1: 'sad' }]);
-        await shop.write(() => `ALTER TYPE ${name} RENAME VALUE 'sad' TO 'blue'`);
-        expect(await shop.rows('SELECT max(c1) AS c1 FROM odd')).toEqual([{ c1: 'blue' }]);
-      },
-    );
+    it.runIf(kind === 'postgres')('notices another type of a column, and another label of an enum', async () => {
+      const ask = (): Promise<unknown> => shop.rows('SELECT c0, c1 FROM odd WHERE k = 0');
+      await fill(shop, { int: ['1'], mood: texts('sad') });
+      expect(await ask()).toEqual([{ c0: 1, c1: 'sad' }]);
+      await shop.write(() => 'ALTER TABLE odd ALTER c0 TYPE bigint');
+      expect(await ask()).toEqual([{ c0: 1n, c1: 'sad' }]);
+      await shop.write(() => "ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'");
+      expect(await shop.rows('SELECT max(c1) AS c1 FROM odd')).toEqual([{ c1: 'blue' }]);
+    });
 
     it('notices that rows have come to the wrong shard', async () => {
       const keys = Array.from({ length: 40 }, (_, k) => k);

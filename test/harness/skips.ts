@@ -30,6 +30,13 @@ export const skips: readonly Skip[] = [
     test: 'jobs in TypeScript that Node cannot run',
     reason: 'newer versions of Node run TypeScript; CI runs this test on Node 20',
   },
+  { file: 'test/behaviour/push-down.e2e.ts', test: 'groups by the days of a zone', reason: 'SQLite has no time zones' },
+  {
+    file: 'test/behaviour/push-down.e2e.ts',
+    test: 'whose filter would pass it',
+    reason: 'only SQLite lets a text pass for a number',
+  },
+  { file: 'test/behaviour/statement-lookups.e2e.ts', test: 'another label of an enum', reason: 'SQLite has no enums' },
   { file: 'test/behaviour/less-travels.e2e.ts', test: 'against their collation', reason: noIcu },
   { file: 'test/faults/sql.e2e.ts', test: 'refuse a collation', reason: noIcu },
   { file: 'test/faults/statement.e2e.ts', test: 'reads its types as those of DuckDB', reason: noIcu },
