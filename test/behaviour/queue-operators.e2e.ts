@@ -131,16 +131,19 @@ describe('The dashboard', () => {
       await page.fetch(new Request(`http://here.test/api/queued-jobs?queue=mails&id=${id}`))
     ).text();
     expect([opened.includes('"stack":"hidden"'), opened.includes('private')]).toEqual([true, false]);
-    const act = async (fields: object): Promise<number> => {
+    const act = async (fields: object, action = 'queue'): Promise<number> => {
       const headers = { 'content-type': 'application/json', host: 'here.test', origin: 'http://here.test' };
       const body = JSON.stringify({ queue: 'mails', ...fields });
-      return (await page.fetch(new Request('http://here.test/api/queue', { method: 'POST', headers, body }))).status;
+      return (await page.fetch(new Request(`http://here.test/api/${action}`, { method: 'POST', headers, body })))
+        .status;
     };
     expect(await act({ op: 'pause' })).toBe(403);
     role = 'operator';
     expect([await act({ op: 'pause', queue: 'echo' }), await act({ op: 'retry' })]).toEqual([400, 400]);
     const jobs = [[id, Number((await mails.get(id))?.endedAt)]];
-    expect([await act({ op: 'pause' }), await act({ op: 'retry', jobs, state: 'failed' })]).toEqual([200, 200]);
+    expect([await act({ op: 'pause' }), await act({ op: 'retry', jobs, state: 'failed' }, 'change-jobs')]).toEqual([
+      200, 200,
+    ]);
     expect(await mails.stats()).toMatchObject({ isPaused: true, waiting: 1 });
     expect(await act({ op: 'resume' })).toBe(200);
     await page.close();
