@@ -8,6 +8,7 @@ import type { Isolation, SpawnLimits } from '../contract/executor.ts';
 
 const limits = { executors: 5, shared: 2 };
 const spares = 2;
+const turnMs = 3_000;
 const allLimits: readonly SpawnLimits[] = [{}, { heap: 2 ** 25 }, { files: 64 }];
 
 /** A client that wants an executor for one task, and the result. */
@@ -102,7 +103,9 @@ class World {
       case 'pass':
         await this.bench.clock.pass(it.ms);
         this.must('a withdrawn request is removed', !this.users.some(isWithdrawnInVain));
-        this.must('nobody waits for executors that others may keep', !this.users.some(isUndecided) || this.#comes());
+        // Requests wait briefly behind a stream that has just got its turn, since it will probably end.
+        if (this.#waitsInVain()) await this.bench.clock.pass(turnMs);
+        this.must('nobody waits for executors that others may keep', !this.#waitsInVain());
         break;
       default:
         this.#happen(it.do, it.which);
@@ -130,6 +133,10 @@ class World {
       );
       this.must('a shared executor has one incarnation', new Set(here.map((user) => user.incarnation)).size <= 1);
     }
+  }
+
+  #waitsInVain(): boolean {
+    return this.users.some(isUndecided) && !this.#comes();
   }
 
   /** Whether an executor will be free for a client, even if all tasks that may park do so. */
@@ -242,6 +249,17 @@ const isUndecided = (user: User): boolean => user.executor === undefined && user
 const isWithdrawnInVain = (user: User): boolean => isUndecided(user) && user.withdrawal.signal.aborted;
 const isLive = ({ executor }: User): boolean => executor !== undefined && !executor.ending;
 
+const stream = { do: 'acquire', isolation: 'exclusive', incarnation: 'a', parks: true, spawnLimits: {} } as const;
+
+/** Streams have taken all executors in turn when a call comes. Few random runs get there. */
+const callBehindTurn: Step[] = [
+  ...Array<Step>(4).fill(stream),
+  { ...stream, isolation: 'shared', parks: false },
+  { do: 'pass', ms: 2_000 },
+  { ...stream, parks: false },
+  { do: 'pass', ms: 0 },
+];
+
 it('No task gets an ending executor, no request is lost, and there are never too many executors', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 80, size: 'max' }), async (steps) => {
@@ -250,7 +268,7 @@ it('No task gets an ending executor, no request is lost, and there are never too
       await world.end();
       expect([...world.broken]).toEqual([]);
     }),
-    { numRuns: rounds(200, 80) },
+    { numRuns: rounds(200, 80), examples: [[callBehindTurn]] },
   );
 }, 120_000);
 
