@@ -253,7 +253,7 @@ const stream = { do: 'acquire', isolation: 'exclusive', incarnation: 'a', parks:
 
 /** Streams have taken all executors in turn when a call comes. Few random runs get there. */
 const callBehindTurn: Step[] = [
-  ...Array<Step>(4).fill(stream),
+  ...Array.from({ length: 4 }, () => stream),
   { ...stream, isolation: 'shared', parks: false },
   { do: 'pass', ms: 2_000 },
   { ...stream, parks: false },
