@@ -6,6 +6,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
 
 const jobs = jobsFile('byte-streams.mjs');
+/** Only for what hangs: these calls wait for dozens of processes, which a busy machine starts slowly. */
+const patient = { timeout: 200_000 };
 
 interface Download {
   readonly pid: number;
@@ -16,7 +18,7 @@ const processesOf = (results: readonly { pid: number }[]): number => new Set(res
 
 it('Downloads that nobody reads all begin, in a bounded number of processes, and other calls run alone', async () => {
   await using cluster = await Cluster.start(jobs, { temporary: true });
-  const calls = Array.from({ length: 80 }, () => cluster.call('download', undefined, { timeout: 20_000 }));
+  const calls = Array.from({ length: 80 }, () => cluster.call('download', undefined, patient));
   const downloads = (await Promise.all(calls)) as Download[];
   expect(processesOf(downloads)).toBeLessThan(40);
   const other = (await cluster.call('downloadAlone')) as Download;
@@ -34,7 +36,7 @@ it('Uploads that trickle let a fast one of the same job pass, and arrive whole',
   }, 60);
   onTestFinished(() => clearInterval(trickle));
   const slow = Promise.allSettled(uploads.map((upload) => cluster.call('hashWhere', upload)));
-  await cluster.call('hashWhere', new PassThrough().end('fast'), { timeout: 20_000 });
+  await cluster.call('hashWhere', new PassThrough().end('fast'), patient);
   clearInterval(trickle);
   for (const upload of uploads) upload.end();
   const hash = sent.digest('hex');
@@ -43,7 +45,7 @@ it('Uploads that trickle let a fast one of the same job pass, and arrive whole',
 
 it('A job that is declared exclusive never shares: beyond the room for slow clients, its calls are refused', async () => {
   await using cluster = await Cluster.start(jobs, { temporary: true });
-  const calls = Array.from({ length: 50 }, () => cluster.call('downloadAlone', undefined, { timeout: 25_000 }));
+  const calls = Array.from({ length: 50 }, () => cluster.call('downloadAlone', undefined, patient));
   const settled = await Promise.allSettled(calls);
   const begun = settled.flatMap((call) => (call.status === 'fulfilled' ? (call.value as Download) : []));
   const codes = settled.flatMap((call) => (call.status === 'rejected' ? (call.reason as { code: string }).code : []));

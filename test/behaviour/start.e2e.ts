@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { actors } from '../harness/command.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
-import { errorsOf, Project } from '../harness/project.ts';
+import { Project } from '../harness/project.ts';
 import { root } from '../harness/root.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
@@ -171,7 +171,7 @@ describe('Cluster.start', slow, () => {
       (await (await fetch(`http://127.0.0.1:${port}/ops/api/jobs`)).text()).includes('"missing":[]'),
     );
     project.write('end');
-    expect([(await service.ended).code, errorsOf(service), project.temporaryFiles]).toEqual([0, '', []]);
+    expect([(await service.ended).code, service.errors, project.temporaryFiles]).toEqual([0, '', []]);
   });
 });
 

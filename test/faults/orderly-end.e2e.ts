@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { errorsOf, Project } from '../harness/project.ts';
+import { Project } from '../harness/project.ts';
 import { until } from '../harness/wait.ts';
 
 const slow = { timeout: 120_000 };
@@ -50,7 +50,7 @@ describe('Running jobs get their signal, and their finally blocks run,', slow, (
     const project = new Project(locking);
     const service = serve(project, kind, lockBoth + code, { constants });
     await until('nothing is left', () => service.ending !== undefined && project.processes.length === 0, 25_000);
-    expect([...textsOf(project, 'a', 'b'), errorsOf(service)]).toEqual(['released', 'released', '']);
+    expect([...textsOf(project, 'a', 'b'), service.errors]).toEqual(['released', 'released', '']);
   });
 
   it('when the service of a node is killed, which also ends what was kept for it, and when a drain is over', async () => {
@@ -96,7 +96,7 @@ describe('An idle executor', slow, () => {
       const code = 'for (let n = 0; n < 3; n += 1) await cluster.jobs.use(); await cluster.shutdown();';
       const service = serve(project, kind, code, { executors: 1, recycle: { jobs: 2 } });
       await service.gone('the service', 60_000);
-      expect([...textsOf(project, 'notes'), errorsOf(service)]).toEqual(['hook beforeExit exit '.repeat(2), '']);
+      expect([...textsOf(project, 'notes'), service.errors]).toEqual(['hook beforeExit exit '.repeat(2), '']);
     },
   );
 

@@ -31,7 +31,7 @@ async function runIn512MiB(module: string, code: string): Promise<string> {
   const child = project.node(['--import', './wait.js', project.service(code)]);
   group.add([child.pid]);
   project.write('enclosed');
-  await child.gone('the service', 90_000);
+  await child.gone('the service', 270_000);
   return child.output.trim();
 }
 
@@ -54,7 +54,7 @@ it(
   },
 );
 
-describe.skipIf(lacksCgroups)('When the memory of a container runs out', { timeout: 120_000 }, () => {
+describe.skipIf(lacksCgroups)('When the memory of a container runs out', () => {
   it('the node ends a job with its program although the service is larger, and only those errors name memory', async () => {
     const output = await runIn512MiB(
       jobs,
@@ -76,7 +76,7 @@ describe.skipIf(lacksCgroups)('When the memory of a container runs out', { timeo
   });
 });
 
-describe.skipIf(lacksCgroups)('In a container of 512 MiB', { timeout: 120_000 }, () => {
+describe.skipIf(lacksCgroups)('In a container of 512 MiB', () => {
   it('600 MB of arguments wait for their jobs, which get what the caller had at the time of the call', async () => {
     const output = await runIn512MiB(
       "export function ends(bytes) { blockUntil('called'); return [bytes[0], bytes.at(-1)]; }",

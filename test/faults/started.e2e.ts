@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
-import { errorsOf, Project } from '../harness/project.ts';
+import { Project } from '../harness/project.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 const slow = { timeout: 180_000 };
@@ -54,7 +54,7 @@ describe('A service on Cluster.start', slow, () => {
     expect(project.temporaryFiles).toHaveLength(1);
     service.signal('SIGKILL');
     await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
-    expect(errorsOf(service)).toBe('');
+    expect(service.errors).toBe('');
     expect(readdirSync(project.path('.muster/state/n1')).filter((name) => name.startsWith('executors-'))).toEqual([]);
   });
 
@@ -104,7 +104,7 @@ describe('A service on Cluster.start', slow, () => {
     first.signal(signal);
     const ended = await first.ended;
     const errors = ending === 7 ? expect.stringMatching(/^muster: actors lose their changes.*\n$/) : '';
-    expect([ended.signal ?? ended.code, first.output, errorsOf(first)]).toEqual([ending, '', errors]);
+    expect([ended.signal ?? ended.code, first.output, first.errors]).toEqual([ending, '', errors]);
     await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
     project.write('go');
     const { output } = await project.run(`
@@ -151,7 +151,7 @@ describe('A service on Cluster.start', slow, () => {
     project.write('go');
     project.write('wake');
     await service.ended;
-    expect([service.output, errorsOf(service)]).toEqual(['done done true true\n', '']);
+    expect([service.output, service.errors]).toEqual(['done done true true\n', '']);
     expect(pidsIn(await project.read('queued'))).toHaveLength(1);
   });
 

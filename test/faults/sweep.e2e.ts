@@ -151,6 +151,8 @@ describe('chaosSweep', slow, () => {
       service: [process.execPath, join(project, 'log-search/service.js')],
       env: { PORT },
       args: [longLease],
+      // A session that opens just before the kill has no guardian yet and no job. It ends with its lease.
+      timeout: 90_000,
       load: async ({ signal }) => (await fetch(`http://127.0.0.1:${PORT}/search?q=error`, { signal })).text(),
       only: ['between-casts/kill', 'add-node', 'local-nodes'],
     });

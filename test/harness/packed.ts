@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { copyPackage, packageOf } from '../../scripts/build/manifest.mjs';
+import { withoutSlowLoad } from './child.ts';
 import { type Lab, withoutSpares } from './lab.ts';
 import { root } from './root.ts';
 
@@ -37,7 +38,7 @@ export function packedIn(lab: Lab) {
     const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1', NODE_OPTIONS: withoutSpares };
     const run = promisify(execFile)(command, words, { cwd, env });
     const { stdout, stderr } = await run.catch((error: unknown) => error as { stdout: string; stderr: string });
-    return `${stdout}${stderr}`;
+    return withoutSlowLoad(`${stdout}${stderr}`);
   }
 
   /** Puts what npm would pack into the project. Nothing is downloaded. */

@@ -24,11 +24,6 @@ const prelude = `
   const blockUntil = (file) => { while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20); };
 `;
 
-/** What a service has written to standard error, without the hint that a busy machine causes. */
-export function errorsOf({ errors }: Child): string {
-  return errors.replace(/^.* is still loading after .*\n/m, '');
-}
-
 interface Launch {
   /** Of `Cluster.start`. */
   readonly options?: object;
@@ -107,6 +102,6 @@ export class Project {
   async run(code: string, launch?: Launch): Promise<{ code: number | null; output: string; errors: string }> {
     const child = this.start(code, launch);
     const ending = await child.gone('the service', 90_000);
-    return { code: ending.code, output: child.output, errors: errorsOf(child) };
+    return { code: ending.code, output: child.output, errors: child.errors };
   }
 }

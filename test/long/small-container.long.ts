@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Cgroup, hasCgroup } from '@muster/testkit/cgroup';
 import { blocksOf, copyPrograms } from '../harness/pages.ts';
 import { lacksPhoto, realPhoto } from '../harness/photo.ts';
-import { errorsOf, Project } from '../harness/project.ts';
+import { Project } from '../harness/project.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { until } from '../harness/wait.ts';
 
@@ -101,9 +101,9 @@ it.skipIf(lacksCgroups || lacksPhoto())(
     const averages = '[{"city":"Bern","price":1},{"city":"Oslo","price":2}]';
 
     await until('the service listens', () => answer('none').catch(() => undefined), 60_000);
-    expect(await busyDay(200), errorsOf(service)).toEqual([['1'], ['RIFF'], averages]);
+    expect(await busyDay(200), service.errors).toEqual([['1'], ['RIFF'], averages]);
     expect(await answer('hungry')).toMatch(/container ran out of memory/);
     // Now all carts live from the start. With 200 MB of bodies that Express holds, they would leave no room for a job.
-    expect(await busyDay(25), errorsOf(service)).toEqual([['2'], ['RIFF'], averages]);
+    expect(await busyDay(25), service.errors).toEqual([['2'], ['RIFF'], averages]);
   },
 );

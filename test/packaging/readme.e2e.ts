@@ -7,7 +7,6 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, root, shownIn } from '../harness/pages.ts';
-import { errorsOf } from '../harness/project.ts';
 import { until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
@@ -51,7 +50,7 @@ describe.each([
   async function expectPrinted(dir: string, file: string, lines: readonly string[]): Promise<void> {
     const program = await start(dir, file);
     const { code } = await program.gone(file, 90_000);
-    expect([code, errorsOf(program), program.output.trimEnd().split('\n')]).toEqual([0, '', lines]);
+    expect([code, program.errors, program.output.trimEnd().split('\n')]).toEqual([0, '', lines]);
   }
 
   for (const { file, prints } of shownIn('README.md'))

@@ -115,10 +115,13 @@ describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
     await lease.append(one, { after: 0 });
     isDeaf = true;
     await expect(store.open('a').end()).rejects.toMatchObject({ code: 'unavailable' });
-    await expect(lease.append(one, { after: 1 })).rejects.toMatchObject({ code: 'unavailable' });
-    expect(await lease.end()).toBe(1);
+    // The connection's timeout begins a little later than that of the call.
+    let end = 1;
+    const renew = async (): Promise<number> => (end = await lease.append(one, { after: end }));
+    await vi.waitFor(() => expect(renew()).rejects.toMatchObject({ code: 'unavailable' }));
+    expect(await lease.end()).toBe(end);
     isDeaf = false;
-    expect(await lease.append(one, { after: 1 })).toBe(2);
+    expect(await lease.append(one, { after: end })).toBe(end + 1);
   });
 
   it('lets followers catch up over a slow link, and appends meanwhile', async () => {
