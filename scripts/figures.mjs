@@ -25,7 +25,7 @@ Many results are not for default jobs, but for another [isolation](../../docs/gu
 - Functions with \`shared\` are used by results with \`shared\` in their name, \`scatter/…/processes\`,
   \`call/64-in-flight\`, the calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
 
-The last table has [all results below 1](#where-muster-is-behind). \`guides\` has short rounds, in which Muster's code is still being compiled.
+\`guides\` has short rounds, in which Muster's code is still being compiled.
 
 A rival "from a process behind" or "and processes" hands its work to another process, as Muster does. The bare loops have no flow control, checks or resume.
 
@@ -121,18 +121,9 @@ function verdict(ratio) {
 const details =
   /^\| `(?:queries\/(?:tpch|statement\/(?:ten|tpch|one-node))\/q\d|store\/(?:memory|\w+\/exists|\w+\/evict)\/).*\n/gm;
 
-/** The results that are worse than their first rival, the widest gap first. */
-function gapsIn(text) {
-  const results = [...text.matchAll(/^\| (`\S+`) \|.*\| (.+?): \S+ \(([\d.]+)x\)/gm)];
-  const gaps = results.filter(([, , , ratio]) => ratio < 1).toSorted((a, b) => a[3] - b[3]);
-  const rows = gaps.map(([, name, rival, ratio]) => `| ${ratio} | ${name} | ${rival} |\n`);
-  return `## Where Muster is behind\n\n| ratio | result | compared with |\n| --- | --- | --- |\n${rows.join('')}`;
-}
-
 function write(page) {
   const body = known.flatMap((one) => (page.has(one) ? [`## ${one}\n\n${entryLine(one)}\n\n${page.get(one)}\n`] : []));
-  const shown = body.join('\n').replaceAll(details, '');
-  writeFileSync(path, `${head}${shown}\n${gapsIn(shown)}`);
+  writeFileSync(path, head + body.join('\n').replaceAll(details, ''));
   const table = /^\| \| entry \| Muster .*(?:\n\|.*)*/m;
   writeFileSync(readme, readFileSync(readme, 'utf8').replace(table, headlineTable()));
 }
