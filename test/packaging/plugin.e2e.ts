@@ -316,6 +316,21 @@ describe('A build', () => {
     expect(existsSync(join(app, 'state'))).toBe(false);
   });
 
+  it.each([
+    ['@nuxt/kit', 'loadNuxtConfig'],
+    ['nitro', '_loadUserConfig'],
+  ])('refuses a start while %s runs a configuration, which imports no plugin', async (name, load) => {
+    const app = appWith({
+      ...starting(),
+      [`node_modules/${name}/index.mjs`]: `export async function ${load}(url) { await import(url); }`,
+      'build.js': `
+        import { ${load} } from '${name}/index.mjs';
+        await ${load}(new URL('start.js', import.meta.url));`,
+    });
+    expect(await run('build.js', app)).toContain('before the bundler has said whether this is a build');
+    expect(existsSync(join(app, 'state'))).toBe(false);
+  });
+
   it('is not suspected in a server that only imports the plugins', async () => {
     const main = "import 'vite'; import 'muster/next'; import './vite.config.js'; await import('./start.js');";
     const app = appWith({ ...starting(), 'main.js': main });
@@ -381,6 +396,29 @@ describe('A build', () => {
       ...withQueue,
       'build.js': `${building(during)} console.log(await add());`,
       'service.ts': "export * from './cluster';",
+    });
+    expect(await run('build.js', app)).toMatch(/^dropped\nDuring a build.*a process of its own/);
+  });
+
+  it("through a framework's API drops no job once its process serves", async () => {
+    const app = appWith({
+      ...withQueue,
+      'service.ts': "export * from './cluster';",
+      'node_modules/framework/build.mjs': `
+        import * as vite from 'vite';
+        export const build = async (config) => void (await vite.build(config));`,
+      'build.js': `
+        import { createServer } from 'node:http';
+        import { once } from 'node:events';
+        import { build } from 'framework/build.mjs';
+        await build({ build: { ssr: 'service.ts' } });
+        const { cluster } = await import('./dist/service.js');
+        const add = () => cluster.queue('work').jobs.greet.add().then(() => 'dropped', ({ message }) => message);
+        console.log(await add());
+        const server = createServer().listen(0, '127.0.0.1');
+        await once(server, 'listening');
+        console.log(await add());
+        server.close();`,
     });
     expect(await run('build.js', app)).toMatch(/^dropped\nDuring a build.*a process of its own/);
   });

@@ -14,7 +14,7 @@ export const duringBuild: { readonly refusal: string; readonly acceptsJobs: bool
     'During a build, and after it in the same process, actors and queues have no state. Do not prerender a page that uses them, and start a server in a process of its own.',
   // A cluster may outlive its build, and a server must not lose jobs.
   get acceptsJobs() {
-    return isBuilder();
+    return isBuilding() || (isBuilder() && !process.getActiveResourcesInfo().includes('TCPServerWrap'));
   },
 };
 
@@ -55,6 +55,11 @@ function isInConfiguration(): boolean {
   return frames.some((frame) => /\b(load|resolve)Config\w* .*\/node_modules\//.test(frame));
 }
 
+/** Nuxt and Nitro name their plugin in a string, and import it only after the configuration has run. */
+function isInNitroConfiguration(): boolean {
+  return callers().some((frame) => /\b(loadNuxtConfig|_loadUserConfig) .*\/node_modules\/(@nuxt|nitro)/.test(frame));
+}
+
 /** The frames of the stack, innermost first. They include the functions that await this one, or the import of its module. */
 export function callers(): string[] {
   const { stackTraceLimit } = Error;
@@ -80,7 +85,7 @@ export async function expectKnownPurpose(call: string): Promise<void> {
   expectNoEarlierBuild(call);
   if (isBuilder()) return;
   // A program may import the plugin before its bundler loads a configuration.
-  const isEarly = importer === 'program' && isInConfiguration();
+  const isEarly = (importer === 'program' && isInConfiguration()) || isInNitroConfiguration();
   // Lets the configuration's later imports run, as the plugin may be one of them.
   await Promise.resolve();
   if (isEarly || importer === 'configuration')
