@@ -27,6 +27,7 @@ export const endToEnd = {
   hookTimeout: 300_000,
   expect,
   server: { deps: { external: [built] } },
+  tags: [{ name: 'long', description: 'too costly for each change', skip: true }],
 };
 
 const unitFiles = (ending: string): string[] => [`{libs,packages,features,tools,apps}/*/{src,test}/**/*${ending}`];

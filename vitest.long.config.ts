@@ -2,13 +2,15 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { parts, root } from './test/harness/root.ts';
-import { endToEnd, isLinux, reporters, unitTests } from './vitest.config.ts';
+import { endToEnd as shortEndToEnd, isLinux, reporters, unitTests } from './vitest.config.ts';
 
-/** The files below a folder that the other tiers run with few rounds. */
-function withRounds(folder: string): string[] {
+const endToEnd = { ...shortEndToEnd, tags: [{ name: 'long' }] };
+
+/** The files below a folder that the other tiers run only in part: with few rounds, or without their long tests. */
+function runInPart(folder: string): string[] {
   const files = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
   const tests = files.filter((file) => /\.(test|e2e)\.ts$/.test(file)).map((file) => join(folder, file));
-  return tests.filter((file) => /\brounds\(/.test(readFileSync(join(root, file), 'utf8')));
+  return tests.filter((file) => /\brounds\(|tags: 'long'/.test(readFileSync(join(root, file), 'utf8')));
 }
 
 const sources = parts
@@ -38,10 +40,10 @@ export default defineConfig({
           testTimeout: 3_600_000,
         },
       },
-      ...['smoke', 'behaviour', 'faults', 'models'].map((name) => ({
-        test: { ...endToEnd, ...again, name, include: withRounds(`test/${name}`) },
+      ...['smoke', 'behaviour', 'faults', 'models', 'packaging', 'browser'].map((name) => ({
+        test: { ...endToEnd, ...again, name, include: runInPart(`test/${name}`) },
       })),
-      unitTests({ ...again, name: 'unit', include: sources.flatMap(withRounds) }),
+      unitTests({ ...again, name: 'unit', include: sources.flatMap(runInPart) }),
     ].slice(0, isLinux ? undefined : 1),
   },
 });

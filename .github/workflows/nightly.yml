@@ -16,7 +16,7 @@ jobs:
       image: node:20-bookworm
       # Tests make network namespaces and cgroups, and somebody has to wait for the orphans that they kill.
       options: --privileged --init
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v4
         with:

@@ -60,24 +60,28 @@ it.skipIf(lacksPostgres())('The messages of one caller reach an actor in another
   expect(await worker.actor('durable', 'a').call('seen')).toEqual(inOrder);
 });
 
-it.skipIf(lacksPostgres())('The messages of one caller stay in order while a copy comes and goes', async () => {
-  const database = await newDatabase(await lazyServer());
-  await using first = await Cluster.start(jobs, { ...common, database });
-  const actors = Array.from({ length: 12 }, (_, key) => first.actor('durable', String(key)));
-  const hosts = async (): Promise<unknown[]> => Promise.all(actors.map((actor) => actor.call('host')));
-  const before = await hosts();
-  const calls: Promise<unknown>[] = [];
-  let n = 0;
-  const sending = setInterval(() => {
-    for (const actor of actors) calls.push(actor.call('note', { n }));
-    n += 1;
-  }, 20);
-  onTestFinished(() => clearInterval(sending));
-  await using second = await Cluster.start(jobs, { ...common, database });
-  await until('an actor has moved', async () => (await hosts()).some((host, at) => host !== before[at]), 60_000);
-  await second.close();
-  await hosts();
-  clearInterval(sending);
-  await Promise.all(calls);
-  for (const actor of actors) expect(await actor.call('seen')).toEqual(Array.from({ length: n }, (_, at) => at));
-});
+it.skipIf(lacksPostgres())(
+  'The messages of one caller stay in order while a copy comes and goes',
+  { tags: 'long' },
+  async () => {
+    const database = await newDatabase(await lazyServer());
+    await using first = await Cluster.start(jobs, { ...common, database });
+    const actors = Array.from({ length: 12 }, (_, key) => first.actor('durable', String(key)));
+    const hosts = async (): Promise<unknown[]> => Promise.all(actors.map((actor) => actor.call('host')));
+    const before = await hosts();
+    const calls: Promise<unknown>[] = [];
+    let n = 0;
+    const sending = setInterval(() => {
+      for (const actor of actors) calls.push(actor.call('note', { n }));
+      n += 1;
+    }, 20);
+    onTestFinished(() => clearInterval(sending));
+    await using second = await Cluster.start(jobs, { ...common, database });
+    await until('an actor has moved', async () => (await hosts()).some((host, at) => host !== before[at]), 60_000);
+    await second.close();
+    await hosts();
+    clearInterval(sending);
+    await Promise.all(calls);
+    for (const actor of actors) expect(await actor.call('seen')).toEqual(Array.from({ length: n }, (_, at) => at));
+  },
+);

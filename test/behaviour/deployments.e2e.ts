@@ -35,39 +35,43 @@ async function pair(...args: string[]) {
   return { a, b, cluster: await lab.cluster([a.address, b.address]) };
 }
 
-it('Snapshots follow their actors through a restart under the load of two services, and wait for a lost node until it is given up', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
-  const warnings = () => warn.mock.calls.filter(([text]) => String(text).includes('snapshots'));
-  const { a, b, cluster } = await pair();
-  const services = [cluster, await lab.cluster([a.address, b.address])];
-  await Promise.all([add(cluster, 100), add(cluster, 5, 'removed ')]);
-  const load = { isOver: false, rounds: 0 };
-  const loops = services.map(async (service) => {
-    for (; !load.isOver; load.rounds += 1) await add(service, 1, 'busy ');
-  });
-  await stop(a);
-  expect(await add(cluster, 10)).toEqual([110]);
-  await add(cluster, -5, 'removed ');
-  const back = await again(a);
-  await Promise.all(services.map((service) => whenUp(service, 2)));
-  load.isOver = true;
-  await Promise.all(loops);
-  expect(await add(cluster, 0, 'busy ')).toEqual([load.rounds]);
-  expect(await add(cluster, 1)).toEqual([111]);
-  expect(await add(cluster, 1, 'removed ')).toEqual([1]);
-  expect(warnings()).toEqual([]);
+it(
+  'Snapshots follow their actors through a restart under the load of two services, and wait for a lost node until it is given up',
+  { tags: 'long' },
+  async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    onTestFinished(() => warn.mockRestore());
+    const warnings = () => warn.mock.calls.filter(([text]) => String(text).includes('snapshots'));
+    const { a, b, cluster } = await pair();
+    const services = [cluster, await lab.cluster([a.address, b.address])];
+    await Promise.all([add(cluster, 100), add(cluster, 5, 'removed ')]);
+    const load = { isOver: false, rounds: 0 };
+    const loops = services.map(async (service) => {
+      for (; !load.isOver; load.rounds += 1) await add(service, 1, 'busy ');
+    });
+    await stop(a);
+    expect(await add(cluster, 10)).toEqual([110]);
+    await add(cluster, -5, 'removed ');
+    const back = await again(a);
+    await Promise.all(services.map((service) => whenUp(service, 2)));
+    load.isOver = true;
+    await Promise.all(loops);
+    expect(await add(cluster, 0, 'busy ')).toEqual([load.rounds]);
+    expect(await add(cluster, 1)).toEqual([111]);
+    expect(await add(cluster, 1, 'removed ')).toEqual([1]);
+    expect(warnings()).toEqual([]);
 
-  await stop(back, 'SIGKILL');
-  await until('a is lost', () => cluster.nodes().some(({ state }) => state === 'dialling'));
-  const refusal = { code: 'unavailable', message: expect.stringContaining('muster actors give-up a') as unknown };
-  await expect(add(cluster, 0)).rejects.toMatchObject(refusal);
-  const nodes = cluster.nodes().map(({ address }) => address);
-  const command = await muster('actors', 'give-up', 'a', '--nodes', nodes.join(), '--secret', lab.secretFile);
-  expect([command.errors, command.ending]).toEqual(['', { code: 0 }]);
-  expect(new Set(await add(cluster, 0))).toEqual(new Set([110, 111]));
-  expect(warnings()).toEqual([]);
-}, 120_000);
+    await stop(back, 'SIGKILL');
+    await until('a is lost', () => cluster.nodes().some(({ state }) => state === 'dialling'));
+    const refusal = { code: 'unavailable', message: expect.stringContaining('muster actors give-up a') as unknown };
+    await expect(add(cluster, 0)).rejects.toMatchObject(refusal);
+    const nodes = cluster.nodes().map(({ address }) => address);
+    const command = await muster('actors', 'give-up', 'a', '--nodes', nodes.join(), '--secret', lab.secretFile);
+    expect([command.errors, command.ending]).toEqual(['', { code: 0 }]);
+    expect(new Set(await add(cluster, 0))).toEqual(new Set([110, 111]));
+    expect(warnings()).toEqual([]);
+  },
+);
 
 it('Snapshots wait for a lost node that a later service does not list, also after a restart, until it is given up', async () => {
   const { a, b, cluster } = await pair();
@@ -86,27 +90,33 @@ it('Snapshots wait for a lost node that a later service does not list, also afte
   expect(new Set(await add(await lab.cluster([a.address]), 1, 'new '))).toEqual(new Set([1]));
 }, 120_000);
 
-it('Snapshots go to a shared log store as its nodes restart with it, and a node with an empty disk finds them there', async () => {
-  const redis = await startRedis();
-  onTestFinished(() => redis.stop());
-  const logs = join(lab.dir, 'logs.json');
-  writeFileSync(logs, JSON.stringify({ kind: 'redis', url: redis.url }), { mode: 0o600 });
-  const { a, b, cluster } = await pair();
-  await add(cluster, 100);
-  await stop(a);
-  const back = await again(a, '--logs', logs);
-  await whenUp(cluster, 2);
-  expect(await add(cluster, 1)).toEqual([101]);
-  await stop(b);
-  await stop(back);
-  const c = await lab.node('c', { jobs, args: ['--logs', logs, '--snapshots-in-logs'] });
-  expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
-  await stop(c);
-  const unasked = await lab.node('d', { jobs, args: ['--logs', logs] });
-  const last = await lab.cluster([unasked.address]);
-  expect(await add(last, 1)).toEqual([103]);
-  await expect(last.actor('counter', 'a', { node: 'd' }).call('add', 1)).rejects.toMatchObject({ code: 'bad_options' });
-}, 120_000);
+it(
+  'Snapshots go to a shared log store as its nodes restart with it, and a node with an empty disk finds them there',
+  { tags: 'long' },
+  async () => {
+    const redis = await startRedis();
+    onTestFinished(() => redis.stop());
+    const logs = join(lab.dir, 'logs.json');
+    writeFileSync(logs, JSON.stringify({ kind: 'redis', url: redis.url }), { mode: 0o600 });
+    const { a, b, cluster } = await pair();
+    await add(cluster, 100);
+    await stop(a);
+    const back = await again(a, '--logs', logs);
+    await whenUp(cluster, 2);
+    expect(await add(cluster, 1)).toEqual([101]);
+    await stop(b);
+    await stop(back);
+    const c = await lab.node('c', { jobs, args: ['--logs', logs, '--snapshots-in-logs'] });
+    expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
+    await stop(c);
+    const unasked = await lab.node('d', { jobs, args: ['--logs', logs] });
+    const last = await lab.cluster([unasked.address]);
+    expect(await add(last, 1)).toEqual([103]);
+    await expect(last.actor('counter', 'a', { node: 'd' }).call('add', 1)).rejects.toMatchObject({
+      code: 'bad_options',
+    });
+  },
+);
 
 it('A name that is pinned to several nodes has its own snapshot on each, also after a drain', async () => {
   const { a, cluster } = await pair();
@@ -158,7 +168,7 @@ it('A node that knows its peers hands its snapshots over while no service is con
   expect(await add(await lab.cluster([b.address]), 1)).toEqual([101]);
 }, 120_000);
 
-it('A node that returns with an older copy of its snapshots gets the newer ones', async () => {
+it('A node that returns with an older copy of its snapshots gets the newer ones', { tags: 'long' }, async () => {
   const [own, backup] = [join(lab.dir, 'data-a', 'snapshots'), join(lab.dir, 'backup')];
   const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
   const alone = await lab.cluster([a.address]);
@@ -173,7 +183,7 @@ it('A node that returns with an older copy of its snapshots gets the newer ones'
   await again(a);
   await whenUp(cluster, 2);
   expect(await add(cluster, 1)).toEqual([111]);
-}, 120_000);
+});
 
 it('A drain waits for a result by key, and the node takes its share of the waiting calls when it is back', async () => {
   const { a, cluster } = await pair('--executors', '1');

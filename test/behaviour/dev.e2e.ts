@@ -188,40 +188,44 @@ describe('muster dev', () => {
     expect(readdirSync(lab.temporary)).toEqual([]);
   });
 
-  it('keeps the state of actors in --data when the number of nodes changes, also from an earlier build', async () => {
-    const counting = 'init: () => ({ count: 0 }), restore: (_, state) => state';
-    const project = new Project('kept', {
-      'jobs.mjs': `import { actor } from '${pathToFileURL(join(root, 'lib/muster/jobs.js')).href}';
+  it(
+    'keeps the state of actors in --data when the number of nodes changes, also from an earlier build',
+    { tags: 'long' },
+    async () => {
+      const counting = 'init: () => ({ count: 0 }), restore: (_, state) => state';
+      const project = new Project('kept', {
+        'jobs.mjs': `import { actor } from '${pathToFileURL(join(root, 'lib/muster/jobs.js')).href}';
         // The first snapshots take longer than a node that closes usually waits.
         const snapshot = (state) => new Promise((resolve) => setTimeout(resolve, state.count === 1 ? 700 : 0, state));
         export const plain = actor({ ${counting}, snapshot, isolation: 'shared', handlers: { add: async (state) => (state.count += 1) } });
         export const durable = actor({ ${counting}, snapshot, isolation: 'shared', durable: true, apply: (state) => void (state.count += 1),
           handlers: { add: async (state, _, ctx) => (ctx.record(1), state.count) } });`,
-    });
-    const usual = ['jobs.mjs', '--data', 'data', '--port', String(await twoFreePorts())];
-    async function add(kinds: readonly string[], ...args: string[]): Promise<unknown[]> {
-      const dev = project.start([...usual, ...args]);
-      await project.says('Dashboard');
-      const { nodes, secret } = project.told;
-      const cluster = await lab.cluster(nodes, { secret });
-      const calls = kinds.flatMap((kind) => Array.from('abcdef', (key) => cluster.actor(kind, key).call('add')));
-      const counts = new Set(await Promise.all(calls));
-      await cluster.close();
-      dev.signal('SIGINT');
-      await dev.gone('muster dev', 30_000);
-      return [...counts];
-    }
-    expect(await add(['plain'], '--count', '1')).toEqual([1]);
-    // Where b9d60ac has kept them.
-    renameSync(join(project.dir, 'data/snapshots'), join(project.dir, 'data/n1/snapshots'));
-    expect(await add(['plain', 'durable'])).toEqual([2, 1]);
-    expect(await add(['plain', 'durable'], '--inspect-port', String(await freePort()))).toEqual([3, 2]);
-    const refused = project.start([...usual, '--count', '1']);
-    expect((await refused.gone('muster dev', 30_000)).code).toBe(2);
-    expect(refused.errors).toContain('n2 has logs of durable actors, so --count must be at least 2; got 1.');
-  });
+      });
+      const usual = ['jobs.mjs', '--data', 'data', '--port', String(await twoFreePorts())];
+      async function add(kinds: readonly string[], ...args: string[]): Promise<unknown[]> {
+        const dev = project.start([...usual, ...args]);
+        await project.says('Dashboard');
+        const { nodes, secret } = project.told;
+        const cluster = await lab.cluster(nodes, { secret });
+        const calls = kinds.flatMap((kind) => Array.from('abcdef', (key) => cluster.actor(kind, key).call('add')));
+        const counts = new Set(await Promise.all(calls));
+        await cluster.close();
+        dev.signal('SIGINT');
+        await dev.gone('muster dev', 30_000);
+        return [...counts];
+      }
+      expect(await add(['plain'], '--count', '1')).toEqual([1]);
+      // Where b9d60ac has kept them.
+      renameSync(join(project.dir, 'data/snapshots'), join(project.dir, 'data/n1/snapshots'));
+      expect(await add(['plain', 'durable'])).toEqual([2, 1]);
+      expect(await add(['plain', 'durable'], '--inspect-port', String(await freePort()))).toEqual([3, 2]);
+      const refused = project.start([...usual, '--count', '1']);
+      expect((await refused.gone('muster dev', 30_000)).code).toBe(2);
+      expect(refused.errors).toContain('n2 has logs of durable actors, so --count must be at least 2; got 1.');
+    },
+  );
 
-  it('keeps the state of actors in --data if Ctrl-C comes while its second node starts', async () => {
+  it('keeps the state of actors in --data if Ctrl-C comes while its second node starts', { tags: 'long' }, async () => {
     const project = new Project('interrupted', {
       'jobs.mjs': `import { existsSync } from 'node:fs';
         import { setTimeout as sleep } from 'node:timers/promises';

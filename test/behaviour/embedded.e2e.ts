@@ -79,31 +79,35 @@ describe('Cluster.local in a service', () => {
     expect(await end).toBe('down');
   });
 
-  it('restarts a killed node with its queue, and tells the logger and commands what goes wrong', async () => {
-    const { cluster, folder, logged } = await embed(withQueue, { temporary: false });
-    const queue = cluster.queue('work');
-    await queue.pause();
-    const { id } = await queue.add('fail', undefined);
-    process.kill((await cluster.call('pid')) as number, 'SIGKILL');
-    await logged(/^warn a node is down, and restarts.*n1.*SIGKILL/);
-    await queue.resume();
-    await logged(/^warn a node is up again.*n1/);
-    expect(await logged(/^error a background job has failed for good.*"job":"fail".*no paper.*jobs\.mjs/)).toContain(
-      id,
-    );
-    await cluster.call('pid');
-    await logged(/^info asked .*"job":"pid"/);
+  it(
+    'restarts a killed node with its queue, and tells the logger and commands what goes wrong',
+    { tags: 'long' },
+    async () => {
+      const { cluster, folder, logged } = await embed(withQueue, { temporary: false });
+      const queue = cluster.queue('work');
+      await queue.pause();
+      const { id } = await queue.add('fail', undefined);
+      process.kill((await cluster.call('pid')) as number, 'SIGKILL');
+      await logged(/^warn a node is down, and restarts.*n1.*SIGKILL/);
+      await queue.resume();
+      await logged(/^warn a node is up again.*n1/);
+      expect(await logged(/^error a background job has failed for good.*"job":"fail".*no paper.*jobs\.mjs/)).toContain(
+        id,
+      );
+      await cluster.call('pid');
+      await logged(/^info asked .*"job":"pid"/);
 
-    const command = async (name: string, cwd: string): Promise<string> => {
-      const child = spawnNode([built('cli/bin/muster.js'), name, '--timeout', '30000'], { cwd });
-      await child.ended;
-      return child.output + child.errors;
-    };
-    expect(await command('status', folder)).toMatch(/^n1 /m);
-    expect(await command('errors', folder)).toContain('no paper');
-    expect(await command('queue', folder)).toMatch(/^work +0/m);
-    expect(await command('status', project(''))).toMatch(/^muster status: .*--nodes is missing/);
-  }, 240_000);
+      const command = async (name: string, cwd: string): Promise<string> => {
+        const child = spawnNode([built('cli/bin/muster.js'), name, '--timeout', '30000'], { cwd });
+        await child.ended;
+        return child.output + child.errors;
+      };
+      expect(await command('status', folder)).toMatch(/^n1 /m);
+      expect(await command('errors', folder)).toContain('no paper');
+      expect(await command('queue', folder)).toMatch(/^work +0/m);
+      expect(await command('status', project(''))).toMatch(/^muster status: .*--nodes is missing/);
+    },
+  );
 
   it('tells which crashes of an actor no caller has heard of, and that it was given up', async () => {
     const { cluster, logged, gate } = await embed(`
@@ -123,7 +127,7 @@ describe('Cluster.local in a service', () => {
     await logged(/^error an actor has crashed too often/);
   });
 
-  it('abandons a listener that left, and kills one that starves its process', async () => {
+  it('abandons a listener that left, and kills one that starves its process', { tags: 'long' }, async () => {
     const { cluster, logged } = await embed(`
       import { setTimeout as sleep } from 'node:timers/promises';
       import { actor } from '${pathToFileURL(built('muster/jobs.js')).href}';

@@ -191,7 +191,7 @@ describe('tables of files', () => {
     expect(new Set(rows.plan?.queries[0]?.shards.map(({ node }) => node))).toEqual(new Set(['a', 'b']));
   });
 
-  it('lets another node read the share of one that is lost, or does not see the files', async () => {
+  it('lets another node read the share of one that is lost, or does not see the files', { tags: 'long' }, async () => {
     const env = { ...lab.env, FILES: folder };
     const [blind, lost] = await Promise.all([lab.node('blind', { jobs }), lab.node('lost', { jobs, env })]);
     const all = await lab.cluster([addresses[0] as string, blind.address, lost.address]);

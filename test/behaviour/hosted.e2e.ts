@@ -27,24 +27,32 @@ async function lineOf(...words: readonly string[]): Promise<string> {
   return value;
 }
 
-it('Under node --watch, a service starts an object server and a node with a queue', async () => {
+it('Under node --watch, a service starts an object server and a node with a queue', { tags: 'long' }, async () => {
   expect(await lineOf('--watch', '--watch-preserve-output', script, 'watched')).toBe('"ok"');
 });
 
-it('Nodes in the workers of node:cluster share neither an address nor a data directory', async () => {
+it('Nodes in the workers of node:cluster share neither an address nor a data directory', { tags: 'long' }, async () => {
   const [first, second, third] = JSON.parse(await lineOf(script, 'clustered')) as string[];
   expect([first, second]).toEqual([expect.stringMatching(/^ws:/), expect.stringMatching(/^ws:/)]);
   expect(first).not.toBe(second);
   expect(third).toBe('bad_options');
 });
 
-it('A node with relative paths keeps its data, and starts executors, after its service has changed directory', async () => {
-  expect(JSON.parse(await lineOf(script, 'moving'))).toEqual({ sums: [1, 2], strays: [] });
-});
+it(
+  'A node with relative paths keeps its data, and starts executors, after its service has changed directory',
+  { tags: 'long' },
+  async () => {
+    expect(JSON.parse(await lineOf(script, 'moving'))).toEqual({ sums: [1, 2], strays: [] });
+  },
+);
 
-it('A node starts and reloads although its service is blocked for longer than the lease meanwhile', async () => {
-  expect(JSON.parse(await lineOf(script, 'blocked'))).toEqual({ loads: 4, jobs: ['echo'] });
-});
+it(
+  'A node starts and reloads although its service is blocked for longer than the lease meanwhile',
+  { tags: 'long' },
+  async () => {
+    expect(JSON.parse(await lineOf(script, 'blocked'))).toEqual({ loads: 4, jobs: ['echo'] });
+  },
+);
 
 it('A jobs module cannot start nodes for itself, while it loads or later, but a job can', async () => {
   const jobs = new URL('../fixtures/jobs/starts-itself.mjs', import.meta.url);

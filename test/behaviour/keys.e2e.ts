@@ -177,6 +177,7 @@ describe('A change of the secret', () => {
 describe.skipIf(lacks('redis-server'))('A node with another secret than its peer', () => {
   it.each(['from its start', 'after a reload'])(
     'says so %s, and neither takes nor keeps the queue from the larger side',
+    { tags: 'long' },
     async (when) => {
       const redis = await startRedis();
       onTestFinished(() => redis.stop());

@@ -76,7 +76,7 @@ describe('A page token', slow, () => {
     expect((await page(project, { database: 'postgres://127.0.0.1:1' }, token)).said).toMatch(/database\. Try again/);
   });
 
-  it.skipIf(lacksPostgres())('outlasts the move of its folder to a database', async () => {
+  it.skipIf(lacksPostgres())('outlasts the move of its folder to a database', { tags: 'long' }, async () => {
     const project = new Project(posts + withQueue);
     const database = await newDatabase(await lazyServer());
     const { token } = await page(project, { dataDir: 'volume' });
@@ -85,22 +85,26 @@ describe('A page token', slow, () => {
     expect((await page(project, { database }, token)).said).toBe('4,5,6');
   });
 
-  it.skipIf(lacksPostgres())('works in all copies with a database, also if their user may create nothing', async () => {
-    const project = new Project(posts);
-    const url = await newDatabase(await lazyServer());
-    await page(project, { database: url });
-    const role = `pager_${process.pid}`;
-    await sql(
-      { url },
-      `delete from muster.records; create role ${role} login password 'secret'; grant usage on schema muster to ${role};
+  it.skipIf(lacksPostgres())(
+    'works in all copies with a database, also if their user may create nothing',
+    { tags: 'long' },
+    async () => {
+      const project = new Project(posts);
+      const url = await newDatabase(await lazyServer());
+      await page(project, { database: url });
+      const role = `pager_${process.pid}`;
+      await sql(
+        { url },
+        `delete from muster.records; create role ${role} login password 'secret'; grant usage on schema muster to ${role};
       grant select, insert, update, delete on muster.records to ${role}`,
-    );
-    const options = { database: url.replace('postgres@', `${role}:secret@`) };
-    const [first, other] = await Promise.all([page(project, options), page(project, options)]);
-    expect(other).toEqual(first);
-    expect(await page(project, options, first.token)).toMatchObject({ said: '4,5,6', errors: '' });
-    expect(existsSync(project.path('.muster'))).toBe(false);
-  });
+      );
+      const options = { database: url.replace('postgres@', `${role}:secret@`) };
+      const [first, other] = await Promise.all([page(project, options), page(project, options)]);
+      expect(other).toEqual(first);
+      expect(await page(project, options, first.token)).toMatchObject({ said: '4,5,6', errors: '' });
+      expect(existsSync(project.path('.muster'))).toBe(false);
+    },
+  );
 });
 
 describe('A reference that a restart would end', slow, () => {

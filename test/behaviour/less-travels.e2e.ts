@@ -172,7 +172,7 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     },
   );
 
-  it('joins 44 small tables in any order, wherever they meet', { timeout: 600_000 }, async () => {
+  it('joins 44 small tables in any order, wherever they meet', { tags: 'long', timeout: 600_000 }, async () => {
     const all = [...Array(44).keys()];
     const dice = new Dice(1);
     const shuffled = <Item>(items: Item[]): Item[] =>

@@ -61,7 +61,7 @@ it('A stream that is not read for seconds costs neither its coordinator nor its 
   await coordinator.tell('close');
 });
 
-it('512 streams that are read slowly leave the coordinator below 256 MiB', async () => {
+it('512 streams that are read slowly leave the coordinator below 256 MiB', { tags: 'long' }, async () => {
   const coordinator = await connected();
   const names = Array.from({ length: 512 }, (_, i) => `stream ${i}`);
   const slow = { n: 1_000_000, size: 1_000 };

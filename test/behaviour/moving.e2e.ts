@@ -98,49 +98,57 @@ describe('On two nodes, as with Cluster.start,', { timeout: 120_000 }, () => {
 });
 
 describe('A node', { timeout: 120_000 }, () => {
-  it('works off its queue with TLS although its certificate lacks the address where it listens', async () => {
-    const dir = join(lab.dir, 'certs');
-    await muster('certs', dir, '--node', 'tls=localhost', '--coordinator', 'coordinator');
-    const [ca, cert, key] = [join(dir, 'ca.pem'), join(dir, 'coordinator.pem'), join(dir, 'coordinator.key')];
-    const args = ['--peers', 'none', '--tls-ca', ca, '--runner-cert', cert, '--runner-key', key];
-    args.push('--tls-cert', join(dir, 'tls.pem'), '--tls-key', join(dir, 'tls.key'));
-    const node = await lab.node('tls', { jobs: projectWith(functions), args });
-    const cluster = await lab.cluster([`wss://localhost:${node.port}`], { tls: { ca, cert, key } });
-    const job = await cluster.queue('mails').add('directory');
-    expect(await job.result()).toBeTypeOf('string');
-    await cluster.close();
-    await stop(node);
-  });
+  it(
+    'works off its queue with TLS although its certificate lacks the address where it listens',
+    { tags: 'long' },
+    async () => {
+      const dir = join(lab.dir, 'certs');
+      await muster('certs', dir, '--node', 'tls=localhost', '--coordinator', 'coordinator');
+      const [ca, cert, key] = [join(dir, 'ca.pem'), join(dir, 'coordinator.pem'), join(dir, 'coordinator.key')];
+      const args = ['--peers', 'none', '--tls-ca', ca, '--runner-cert', cert, '--runner-key', key];
+      args.push('--tls-cert', join(dir, 'tls.pem'), '--tls-key', join(dir, 'tls.key'));
+      const node = await lab.node('tls', { jobs: projectWith(functions), args });
+      const cluster = await lab.cluster([`wss://localhost:${node.port}`], { tls: { ca, cert, key } });
+      const job = await cluster.queue('mails').add('directory');
+      expect(await job.result()).toBeTypeOf('string');
+      await cluster.close();
+      await stop(node);
+    },
+  );
 
-  it.skipIf(lacksPostgres())('names what a service has left, and the steps that it names take that along', async () => {
-    const database = await startPostgres();
-    onTestFinished(() => database.stop());
-    const jobs = projectWith(counter);
-    const folder = join(realpathSync(jobs), '..', '.muster', 'state');
-    expect(await addWith(await Cluster.start(jobs, { dataDir: folder }))).toBe(1);
+  it.skipIf(lacksPostgres())(
+    'names what a service has left, and the steps that it names take that along',
+    { tags: 'long' },
+    async () => {
+      const database = await startPostgres();
+      onTestFinished(() => database.stop());
+      const jobs = projectWith(counter);
+      const folder = join(realpathSync(jobs), '..', '.muster', 'state');
+      expect(await addWith(await Cluster.start(jobs, { dataDir: folder }))).toBe(1);
 
-    const first = await lab.node('first', { jobs });
-    await until('it names the folder', () => first.errors.includes(`muster actors move ${folder}`));
-    await stop(first);
-    const refused = lab.launch('refused', { jobs, args: ['--logs', database.url] });
-    expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining(`move ${folder}`)]);
-    expect((await muster('actors', 'move', folder, database.url)).output).toContain('Moved 1 snapshot');
+      const first = await lab.node('first', { jobs });
+      await until('it names the folder', () => first.errors.includes(`muster actors move ${folder}`));
+      await stop(first);
+      const refused = lab.launch('refused', { jobs, args: ['--logs', database.url] });
+      expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining(`move ${folder}`)]);
+      expect((await muster('actors', 'move', folder, database.url)).output).toContain('Moved 1 snapshot');
 
-    const without = await lab.node('without', { jobs });
-    await until('it names the move', () => without.errors.includes('was moved to a database'));
-    await stop(without);
+      const without = await lab.node('without', { jobs });
+      await until('it names the move', () => without.errors.includes('was moved to a database'));
+      await stop(without);
 
-    const args = ['--logs', database.url];
-    const second = await lab.node('second', { jobs, args });
-    expect(await addWith(await lab.cluster([second.address]))).toBe(2);
-    expect(second.errors).not.toMatch(/does not use|a copy of a service/);
+      const args = ['--logs', database.url];
+      const second = await lab.node('second', { jobs, args });
+      expect(await addWith(await lab.cluster([second.address]))).toBe(2);
+      expect(second.errors).not.toMatch(/does not use|a copy of a service/);
 
-    const start = (): Promise<Cluster> => Cluster.start(jobs, { database: database.url });
-    await expect(start()).rejects.toMatchObject({ code: 'bad_options', text: expect.stringContaining('Nodes run') });
-    await stop(second);
-    await using copy = await start();
-    expect(await copy.actor('counter', 'ada').call('add')).toBe(3);
-    const late = lab.launch('late', { jobs, args });
-    expect([(await late.ended).code, late.errors]).toEqual([2, expect.stringContaining('Stop all copies')]);
-  });
+      const start = (): Promise<Cluster> => Cluster.start(jobs, { database: database.url });
+      await expect(start()).rejects.toMatchObject({ code: 'bad_options', text: expect.stringContaining('Nodes run') });
+      await stop(second);
+      await using copy = await start();
+      expect(await copy.actor('counter', 'ada').call('add')).toBe(3);
+      const late = lab.launch('late', { jobs, args });
+      expect([(await late.ended).code, late.errors]).toEqual([2, expect.stringContaining('Stop all copies')]);
+    },
+  );
 });

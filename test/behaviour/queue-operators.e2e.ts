@@ -151,6 +151,7 @@ describe('The dashboard', () => {
 
   it.skipIf(lacksBrowser)(
     'shows queues also outside a service, opens their jobs, counts those that wait, and folds unused views away',
+    { tags: 'long' },
     async () => {
       await failed('uploads', 'seen.png');
       const service = await serveDashboard({ observer: operator, listen: '127.0.0.1:0' });

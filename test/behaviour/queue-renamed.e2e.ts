@@ -28,39 +28,48 @@ async function deploy(queues: Record<string, QueueOptions>) {
   };
 }
 
-it('A renamed queue is named in the log, the command and the dashboard until another has taken over its jobs', async () => {
-  const options = { at: new Date('2100-01-01'), key: 'ada', priority: 7 };
-  let [late, failed] = ['', ''];
-  {
-    await using first = await deploy({ post: {} });
-    const post = first.cluster.queue('post');
-    await Promise.all(Array.from({ length: 600 }, (_, n) => post.add('echo', n, options)));
-    await post.schedule('ada', { job: 'echo', cron: '0 3 29 2 *' });
-    late = (await post.add('echo', 'late', options)).id;
-    failed = (await post.add('note', {}, { attempts: 1 })).id;
-    await expect(post.result(failed)).rejects.toMatchObject({ code: 'failed' });
-  }
-  {
-    await using second = await deploy({ mails: {} });
-    await second.logged(/renamedFrom: \['post'/);
-    expect(await second.command()).toMatch(/^0 .*renamedFrom: \['post'\]/s);
-    await using observer = operate({ nodes: [second.address], secret: lab.secret });
-    const shown = await dashboard({ observer, may: () => 'observer' }).fetch(
-      new Request('http://here.test/api/queues'),
-    );
-    expect(await shown.text()).toContain("renamedFrom: ['post']");
-  }
-  {
-    await using third = await deploy({ mails: { renamedFrom: ['post'] } });
-    const mails = third.cluster.queue('mails');
-    const { id } = await third.cluster.queue('post').add('echo', 'from an old service');
-    await third.logged(/has handed over all its jobs/);
-    expect(await mails.result(id)).toBe('from an old service');
-    expect(await mails.get(late)).toMatchObject({ args: 'late', runAt: options.at.getTime(), key: 'ada', priority: 7 });
-    expect(await mails.get(failed)).toMatchObject({ state: 'failed' });
-    expect(await mails.stats()).toMatchObject({ delayed: 601, schedules: [{ name: 'ada' }] });
-  }
-  await using last = await deploy({});
-  await last.logged(/renamedFrom: \['mails'/);
-  expect(await last.command()).not.toContain('post');
-}, 240_000);
+it(
+  'A renamed queue is named in the log, the command and the dashboard until another has taken over its jobs',
+  { tags: 'long' },
+  async () => {
+    const options = { at: new Date('2100-01-01'), key: 'ada', priority: 7 };
+    let [late, failed] = ['', ''];
+    {
+      await using first = await deploy({ post: {} });
+      const post = first.cluster.queue('post');
+      await Promise.all(Array.from({ length: 600 }, (_, n) => post.add('echo', n, options)));
+      await post.schedule('ada', { job: 'echo', cron: '0 3 29 2 *' });
+      late = (await post.add('echo', 'late', options)).id;
+      failed = (await post.add('note', {}, { attempts: 1 })).id;
+      await expect(post.result(failed)).rejects.toMatchObject({ code: 'failed' });
+    }
+    {
+      await using second = await deploy({ mails: {} });
+      await second.logged(/renamedFrom: \['post'/);
+      expect(await second.command()).toMatch(/^0 .*renamedFrom: \['post'\]/s);
+      await using observer = operate({ nodes: [second.address], secret: lab.secret });
+      const shown = await dashboard({ observer, may: () => 'observer' }).fetch(
+        new Request('http://here.test/api/queues'),
+      );
+      expect(await shown.text()).toContain("renamedFrom: ['post']");
+    }
+    {
+      await using third = await deploy({ mails: { renamedFrom: ['post'] } });
+      const mails = third.cluster.queue('mails');
+      const { id } = await third.cluster.queue('post').add('echo', 'from an old service');
+      await third.logged(/has handed over all its jobs/);
+      expect(await mails.result(id)).toBe('from an old service');
+      expect(await mails.get(late)).toMatchObject({
+        args: 'late',
+        runAt: options.at.getTime(),
+        key: 'ada',
+        priority: 7,
+      });
+      expect(await mails.get(failed)).toMatchObject({ state: 'failed' });
+      expect(await mails.stats()).toMatchObject({ delayed: 601, schedules: [{ name: 'ada' }] });
+    }
+    await using last = await deploy({});
+    await last.logged(/renamedFrom: \['mails'/);
+    expect(await last.command()).not.toContain('post');
+  },
+);

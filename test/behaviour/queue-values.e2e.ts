@@ -16,6 +16,7 @@ afterAll(() => lab.close());
 
 it.skipIf(lacksPostgres())(
   'On PostgreSQL, values go with their job, and the others outlast that and a kill',
+  { tags: 'long' },
   async () => {
     await expectKeptIn(lab, { kind: 'postgres', url: await newDatabase(await lazyServer()) });
   },
@@ -50,6 +51,7 @@ it('Calls wait for a queue that is reading its log, and one that gives up names 
 
 it.skipIf(lacksPostgres()).each(['events', 'snapshot'])(
   'A start reads few of the large values in the %s of a queue, and finds them all',
+  { tags: 'long' },
   async (where) => {
     const config = { kind: 'postgres', url: await newDatabase(await lazyServer()) } as const;
     const args = argsFor(lab, where, config);

@@ -152,20 +152,24 @@ it('The dashboard passes the names of schedules through format', async () => {
     expect(JSON.stringify(await api(path))).toContain('"name":"[name]@example.com"');
 });
 
-it.skipIf(lacksPostgres())('The workflow of a dead copy is cancelled before the lease of its job is over', async () => {
-  const database = await startPostgres();
-  onTestFinished(() => database.stop());
-  const project = browsedProject();
-  project.write('slow');
-  const options = { database: database.url };
-  const add = `await cluster.queue('work').add('release', 'orphan', { id: 'orphan' })`;
-  const first = await startBrowsed(project, add, options);
-  const details = async (url: string): Promise<unknown> => (await fetch(`${url}api/run?name=orphan`)).json();
-  await expect.poll(() => details(first.url), soon).toMatchObject({ status: 'running' });
-  const { url } = await startBrowsed(project, '', options);
-  first.child.signal('SIGKILL');
-  await expect.poll(() => details(url), soon).toMatchObject({ status: 'interrupted' });
-  const answer = await fetch(requestOf(`${url}api/run`, { run: 'orphan', op: 'cancel' }));
-  expect(await answer.json()).toEqual({ text: 'orphan is being cancelled.' });
-  expect(await details(url)).toMatchObject({ status: 'cancelled', job: { state: 'running' } });
-});
+it.skipIf(lacksPostgres())(
+  'The workflow of a dead copy is cancelled before the lease of its job is over',
+  { tags: 'long' },
+  async () => {
+    const database = await startPostgres();
+    onTestFinished(() => database.stop());
+    const project = browsedProject();
+    project.write('slow');
+    const options = { database: database.url };
+    const add = `await cluster.queue('work').add('release', 'orphan', { id: 'orphan' })`;
+    const first = await startBrowsed(project, add, options);
+    const details = async (url: string): Promise<unknown> => (await fetch(`${url}api/run?name=orphan`)).json();
+    await expect.poll(() => details(first.url), soon).toMatchObject({ status: 'running' });
+    const { url } = await startBrowsed(project, '', options);
+    first.child.signal('SIGKILL');
+    await expect.poll(() => details(url), soon).toMatchObject({ status: 'interrupted' });
+    const answer = await fetch(requestOf(`${url}api/run`, { run: 'orphan', op: 'cancel' }));
+    expect(await answer.json()).toEqual({ text: 'orphan is being cancelled.' });
+    expect(await details(url)).toMatchObject({ status: 'cancelled', job: { state: 'running' } });
+  },
+);

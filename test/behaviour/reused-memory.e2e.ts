@@ -19,6 +19,7 @@ async function withSpoiling<Said>(fixture: string, ...args: string[]): Promise<S
 // A node without inline jobs sends rows from where it has read them.
 it.each(['inline', 'no inline'])(
   'Rows and values of all sizes stay whole over links that are cut, in a build that overwrites memory when it is returned (%s jobs)',
+  { tags: 'long' },
   async (kind) => {
     type Said = { overwrites: boolean; rows: number; resumed: number };
     const { overwrites, rows, resumed } = await withSpoiling<Said>('keeps-rows.mjs', kind, String(rounds(6)));

@@ -172,7 +172,7 @@ it('A burst of parents that actors call finishes', { timeout: 180_000 }, async (
   expect(output.trim(), errors).toBe('[ 3 ]');
 });
 
-it('A burst of workflows finishes, also if their steps have children', { timeout: 180_000 }, async () => {
+it('A burst of workflows finishes, also if their steps have children', { tags: 'long', timeout: 180_000 }, async () => {
   const { output, errors } = await new Project(`${parents}
     import { checkpoint } from '@muster/workflow/jobs';
     export { runs } from '@muster/workflow/jobs';

@@ -283,42 +283,50 @@ function project(name: string): string {
 }
 
 describe('muster run', () => {
-  it('takes a module with a queue, and keeps the state of an actor at Ctrl-C, although its handler ignores its signal', async () => {
-    const dir = project('actor');
-    const first = start(dir, ['run', withActor]);
-    await first.says('count 1');
-    await until('the handler runs', () => existsSync(join(dir, 'began')));
-    first.child.kill('SIGINT');
-    await first.ended;
-    expect(await start(dir, ['run', withActor]).ended).toMatch(/^0 .*count 2/s);
-  });
+  it(
+    'takes a module with a queue, and keeps the state of an actor at Ctrl-C, although its handler ignores its signal',
+    { tags: 'long' },
+    async () => {
+      const dir = project('actor');
+      const first = start(dir, ['run', withActor]);
+      await first.says('count 1');
+      await until('the handler runs', () => existsSync(join(dir, 'began')));
+      first.child.kill('SIGINT');
+      await first.ended;
+      expect(await start(dir, ['run', withActor]).ended).toMatch(/^0 .*count 2/s);
+    },
+  );
 
-  it('continues from another directory after a kill, with each line once, while other commands look on', async () => {
-    const dir = project('killed');
-    const first = start(dir, ['run', jobs, '--define', 'blocking']);
-    await first.says('shown');
-    expect(readFileSync(join(dir, '.muster', '.gitignore'), 'utf8')).toBe('*\n');
-    writeFileSync(join(dir, 'last'), '');
-    await until('its command has printed', () => existsSync(join(dir, 'said')), 60_000);
-    first.child.kill('SIGKILL');
-    await first.ended;
-    writeFileSync(join(dir, 'go'), '');
+  it(
+    'continues from another directory after a kill, with each line once, while other commands look on',
+    { tags: 'long' },
+    async () => {
+      const dir = project('killed');
+      const first = start(dir, ['run', jobs, '--define', 'blocking']);
+      await first.says('shown');
+      expect(readFileSync(join(dir, '.muster', '.gitignore'), 'utf8')).toBe('*\n');
+      writeFileSync(join(dir, 'last'), '');
+      await until('its command has printed', () => existsSync(join(dir, 'said')), 60_000);
+      first.child.kill('SIGKILL');
+      await first.ended;
+      writeFileSync(join(dir, 'go'), '');
 
-    const second = start(lab.dir, ['runs', 'resume', 'blocking', '--data', 'killed/.muster']);
-    await second.says('waiting');
-    const watcher = start(dir, ['runs', 'watch', 'blocking']);
-    const follower = start(dir, ['runs', 'log', 'blocking', '--follow']);
-    expect(await codeAndText('run', jobs, '--define', 'blocking', '--data', join(dir, '.muster'))).toMatch(
-      /^2 .*another command/,
-    );
-    await watcher.says('running');
-    await follower.says('waiting');
-    writeFileSync(join(dir, 'finish'), '');
-    expect(await second.ended).toMatch(/^0 [^]*blocking: completed\n$/);
-    expect(await watcher.ended).toMatch(/^0 [^]*100 % {2}completed/);
-    const log = await follower.ended;
-    expect(log.match(/(?<=: )\w+$/gm)).toEqual(['dropping', 'shown', 'last', 'waiting', 'finished']);
-  });
+      const second = start(lab.dir, ['runs', 'resume', 'blocking', '--data', 'killed/.muster']);
+      await second.says('waiting');
+      const watcher = start(dir, ['runs', 'watch', 'blocking']);
+      const follower = start(dir, ['runs', 'log', 'blocking', '--follow']);
+      expect(await codeAndText('run', jobs, '--define', 'blocking', '--data', join(dir, '.muster'))).toMatch(
+        /^2 .*another command/,
+      );
+      await watcher.says('running');
+      await follower.says('waiting');
+      writeFileSync(join(dir, 'finish'), '');
+      expect(await second.ended).toMatch(/^0 [^]*blocking: completed\n$/);
+      expect(await watcher.ended).toMatch(/^0 [^]*100 % {2}completed/);
+      const log = await follower.ended;
+      expect(log.match(/(?<=: )\w+$/gm)).toEqual(['dropping', 'shown', 'last', 'waiting', 'finished']);
+    },
+  );
 
   it('logs what a checkpoint and its commands print, in order, neither prints nor stores a secret, and ends despite a timer', async () => {
     const dir = project('secrets');
@@ -351,6 +359,7 @@ describe('muster run', () => {
 
   it.skipIf(lacks('script', 'apt-get install bsdutils'))(
     'asks on a terminal before it undoes a checkpoint, also if its output goes elsewhere, goes back with the earlier arguments, and removes a run with its snapshots',
+    { tags: 'long' },
     async () => {
       const dir = project('asks');
       for (const name of ['data', 'finish']) writeFileSync(join(dir, name), '');

@@ -43,13 +43,17 @@ it('Uploads that trickle let a fast one of the same job pass, and arrive whole',
   expect(await slow).toMatchObject(uploads.map(() => ({ value: { hash } })));
 });
 
-it('A job that is declared exclusive never shares: beyond the room for slow clients, its calls are refused', async () => {
-  await using cluster = await Cluster.start(jobs, { temporary: true });
-  const calls = Array.from({ length: 50 }, () => cluster.call('downloadAlone', undefined, patient));
-  const settled = await Promise.allSettled(calls);
-  const begun = settled.flatMap((call) => (call.status === 'fulfilled' ? (call.value as Download) : []));
-  const codes = settled.flatMap((call) => (call.status === 'rejected' ? (call.reason as { code: string }).code : []));
-  expect(new Set(codes)).toEqual(new Set(['overloaded']));
-  expect(processesOf(begun)).toBe(begun.length);
-  for (const { stream } of begun) stream.destroy();
-});
+it(
+  'A job that is declared exclusive never shares: beyond the room for slow clients, its calls are refused',
+  { tags: 'long' },
+  async () => {
+    await using cluster = await Cluster.start(jobs, { temporary: true });
+    const calls = Array.from({ length: 50 }, () => cluster.call('downloadAlone', undefined, patient));
+    const settled = await Promise.allSettled(calls);
+    const begun = settled.flatMap((call) => (call.status === 'fulfilled' ? (call.value as Download) : []));
+    const codes = settled.flatMap((call) => (call.status === 'rejected' ? (call.reason as { code: string }).code : []));
+    expect(new Set(codes)).toEqual(new Set(['overloaded']));
+    expect(processesOf(begun)).toBe(begun.length);
+    for (const { stream } of begun) stream.destroy();
+  },
+);

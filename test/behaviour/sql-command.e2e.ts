@@ -66,7 +66,7 @@ describe('muster sql', () => {
     expect(await counting('item = ?', "' OR true --")).toBe('0 n\n0\n');
   });
 
-  it('shows progress only on a terminal, and erases it before the rows', async () => {
+  it('shows progress only on a terminal, and erases it before the rows', { tags: 'long' }, async () => {
     let screen = '';
     const write = (text: string): void => void (screen += text);
     await onTerminal('SELECT count(*) AS n FROM sales', { out: write, err: write, isErrorScreen: true });
@@ -115,7 +115,7 @@ describe('muster sql', () => {
   });
 });
 
-it('muster sql needs a map for other nodes: from a file, or stored on them', async () => {
+it('muster sql needs a map for other nodes: from a file, or stored on them', { tags: 'long' }, async () => {
   const lab = new Lab({ spares: 0 });
   onTestFinished(() => lab.close());
   const [node] = await lab.nodes(['n1'], { jobs: fileURLToPath(jobs) });

@@ -291,46 +291,54 @@ describe('The state of Cluster.start', slow, () => {
     expect((await project.run(count)).errors).toContain('was moved to a database');
   });
 
-  it.skipIf(lacksPostgres())('moves to the URL of a database, whose password no command prints', async () => {
-    const project = new Project(stateful);
-    const url = (await newDatabase(await lazyServer())).replace('postgres@', 'postgres:hidden@');
-    await project.run(count);
-    const said = [
-      await actors('move', project.path('.muster/state'), url),
-      await actors('list', '--logs', url),
-      await actors('move', url, project.path('logs')),
-      await actors('list', '--logs', url),
-      await actors('move', project.path('logs'), url),
-      await actors('list', '--logs', url.replace('hidden', 'hid/den#hidden')),
-      await actors('list', '--logs', 'redis://ann:hidden@127.0.0.1'),
-    ];
-    expect(said.map((text) => text.startsWith('0 '))).toEqual([true, true, true, false, false, false, false]);
-    expect(said[0]).toContain('2 actors');
-    expect(said.join()).not.toContain('hidden');
-  });
+  it.skipIf(lacksPostgres())(
+    'moves to the URL of a database, whose password no command prints',
+    { tags: 'long' },
+    async () => {
+      const project = new Project(stateful);
+      const url = (await newDatabase(await lazyServer())).replace('postgres@', 'postgres:hidden@');
+      await project.run(count);
+      const said = [
+        await actors('move', project.path('.muster/state'), url),
+        await actors('list', '--logs', url),
+        await actors('move', url, project.path('logs')),
+        await actors('list', '--logs', url),
+        await actors('move', project.path('logs'), url),
+        await actors('list', '--logs', url.replace('hidden', 'hid/den#hidden')),
+        await actors('list', '--logs', 'redis://ann:hidden@127.0.0.1'),
+      ];
+      expect(said.map((text) => text.startsWith('0 '))).toEqual([true, true, true, false, false, false, false]);
+      expect(said[0]).toContain('2 actors');
+      expect(said.join()).not.toContain('hidden');
+    },
+  );
 
-  it.skipIf(lacksPostgres())('is reached by commands through any copy, and its queue tells them apart', async () => {
-    const [project, url] = [new Project(stateful), await newDatabase(await lazyServer())];
-    const start = async (name: string, schema: string) => {
-      const main = `writeFileSync('${name}', 'up'); await whenThere('end'); await cluster.close();`;
-      const service = project.start(main, { options: { database: { url, schema } } });
-      await project.read(name);
-      return service;
-    };
-    const copies = [await start('a', 'shop'), await start('b', 'shop')];
-    expect(await musterIn(project, 'call', 'double', '21')).toBe('42\n');
-    const showsBoth = (text: string) => copies.every(({ pid }) => text.includes(`${hostname()}:${pid}`));
-    await until('the queue shows both', async () => showsBoth(await musterIn(project, 'queue', 'work')), 60_000);
-    expect(await musterIn(project, 'ps')).toContain('Choose one');
-    const gone = `ws://127.0.0.1:${await freePort()}`;
-    for (const command of ['queue', 'ps'])
-      expect(await musterIn(project, command, '--nodes', gone)).toContain(`(PID ${copies[0]?.pid})`);
+  it.skipIf(lacksPostgres())(
+    'is reached by commands through any copy, and its queue tells them apart',
+    { tags: 'long' },
+    async () => {
+      const [project, url] = [new Project(stateful), await newDatabase(await lazyServer())];
+      const start = async (name: string, schema: string) => {
+        const main = `writeFileSync('${name}', 'up'); await whenThere('end'); await cluster.close();`;
+        const service = project.start(main, { options: { database: { url, schema } } });
+        await project.read(name);
+        return service;
+      };
+      const copies = [await start('a', 'shop'), await start('b', 'shop')];
+      expect(await musterIn(project, 'call', 'double', '21')).toBe('42\n');
+      const showsBoth = (text: string) => copies.every(({ pid }) => text.includes(`${hostname()}:${pid}`));
+      await until('the queue shows both', async () => showsBoth(await musterIn(project, 'queue', 'work')), 60_000);
+      expect(await musterIn(project, 'ps')).toContain('Choose one');
+      const gone = `ws://127.0.0.1:${await freePort()}`;
+      for (const command of ['queue', 'ps'])
+        expect(await musterIn(project, command, '--nodes', gone)).toContain(`(PID ${copies[0]?.pid})`);
 
-    const another = await start('c', 'blog');
-    expect(await musterIn(project, 'queue')).toContain('Choose one');
-    project.write('end');
-    await Promise.all([...copies, another].map(({ ended }) => ended));
-  });
+      const another = await start('c', 'blog');
+      expect(await musterIn(project, 'queue')).toContain('Choose one');
+      project.write('end');
+      await Promise.all([...copies, another].map(({ ended }) => ended));
+    },
+  );
 
   it('is outside a build folder that has a package.json, and apart for each package of a workspace', async () => {
     const project = new Project('');

@@ -48,27 +48,35 @@ const text = (pattern: RegExp): unknown => expect.stringMatching(pattern);
 const production = { NODE_ENV: 'production' };
 
 describe('The default folder', () => {
-  it('takes state from Cluster.start to Cluster.local, and back with the command that the error names', async () => {
-    const project = new Project(stateful);
-    const spread = `const cluster = await local();
+  it(
+    'takes state from Cluster.start to Cluster.local, and back with the command that the error names',
+    { tags: 'long' },
+    async () => {
+      const project = new Project(stateful);
+      const spread = `const cluster = await local();
       await Promise.all([...'abcdefgh'].map((key) => cluster.actors.account(key).add()));`;
-    const body = `const first = await count(start()); ${spread} return [first, await count(cluster), await outcome(start())];`;
-    const [first, second, refusal] = (await run(project, body)) as [unknown, unknown, string];
-    expect([first, second]).toEqual([all(1), all(2)]);
-    const [, words = '', unused = ''] = /"muster (actors move .*)", and remove (.*)\./.exec(refusal) ?? [];
-    expect((await muster(...words.split(' '))).ending).toEqual({ code: 0 });
-    const remove = `(await import('node:fs')).rmSync(${JSON.stringify(unused)}, { recursive: true });`;
-    expect(await run(project, `${remove} return count(start());`)).toEqual(all(3));
-  });
+      const body = `const first = await count(start()); ${spread} return [first, await count(cluster), await outcome(start())];`;
+      const [first, second, refusal] = (await run(project, body)) as [unknown, unknown, string];
+      expect([first, second]).toEqual([all(1), all(2)]);
+      const [, words = '', unused = ''] = /"muster (actors move .*)", and remove (.*)\./.exec(refusal) ?? [];
+      expect((await muster(...words.split(' '))).ending).toEqual({ code: 0 });
+      const remove = `(await import('node:fs')).rmSync(${JSON.stringify(unused)}, { recursive: true });`;
+      expect(await run(project, `${remove} return count(start());`)).toEqual(all(3));
+    },
+  );
 
-  it('is neither made nor locked by clusters without state, and is refused to a second one with state', async () => {
-    const project = new Project(stateless);
-    const both = `const clusters = [await local({ nodes: 1 }), await local({ nodes: 1 }), await start()];
+  it(
+    'is neither made nor locked by clusters without state, and is refused to a second one with state',
+    { tags: 'long' },
+    async () => {
+      const project = new Project(stateless);
+      const both = `const clusters = [await local({ nodes: 1 }), await local({ nodes: 1 }), await start()];
       return Promise.all(clusters.map((cluster) => cluster.jobs.ping().finally(() => cluster.close())));`;
-    expect([await run(project, both), existsSync(project.path('.muster'))]).toEqual([all(1), false]);
-    const second = 'const first = await start(); return outcome(local({ nodes: 1 })).finally(() => first.close());';
-    expect(await run(new Project(stateful), second)).toMatch(/^bad_options: Another copy.*dataDir/);
-  });
+      expect([await run(project, both), existsSync(project.path('.muster'))]).toEqual([all(1), false]);
+      const second = 'const first = await start(); return outcome(local({ nodes: 1 })).finally(() => first.close());';
+      expect(await run(new Project(stateful), second)).toMatch(/^bad_options: Another copy.*dataDir/);
+    },
+  );
 
   it.each(['start()', 'local({ nodes: 1 })'])(
     'is not made in production by %s, but is used if it exists',
@@ -100,16 +108,20 @@ describe('The default folder', () => {
     await node.gone('the node', 60_000);
   });
 
-  it('is a temporary one under a test runner, which lasts as long as the process, or a fresh one if that is in use', async () => {
-    const project = new Project(stateful);
-    const body = `const first = await count(start());
+  it(
+    'is a temporary one under a test runner, which lasts as long as the process, or a fresh one if that is in use',
+    { tags: 'long' },
+    async () => {
+      const project = new Project(stateful);
+      const body = `const first = await count(start());
       const holder = await local({ nodes: 1 });
       return [first, await count(start()), await count(holder)];`;
-    expect(await run(project, body, { NODE_ENV: 'test' })).toEqual([all(1), all(1), all(2)]);
-    expect([existsSync(project.path('.muster')), project.temporaryFiles]).toEqual([false, []]);
-  });
+      expect(await run(project, body, { NODE_ENV: 'test' })).toEqual([all(1), all(1), all(2)]);
+      expect([existsSync(project.path('.muster')), project.temporaryFiles]).toEqual([false, []]);
+    },
+  );
 
-  it('is a fresh one for a test with fewer nodes than an earlier one', async () => {
+  it('is a fresh one for a test with fewer nodes than an earlier one', { tags: 'long' }, async () => {
     const project = new Project(stateful);
     const body = `return [await count(local({ nodes: 2 })), await count(start())];`;
     expect(await run(project, body, { NODE_ENV: 'test' })).toEqual([all(1), all(1)]);
@@ -127,21 +139,25 @@ describe('The default folder', () => {
     expect(await run(project, body)).toEqual([all(text(/^bad_options: .*Restart this service/)), all(1)]);
   });
 
-  it.skipIf(lacksPostgres())('keeps a database from being used until its state has moved there', async () => {
-    const [project, other] = [new Project(stateful), new Project(stateful)];
-    const url = await newDatabase(await lazyServer());
-    const [ofStart, ofLocal] = [
-      `start({ database: '${url}' })`,
-      `local({ logs: { kind: 'postgres', url: '${url}' } })`,
-    ];
-    const body = `await count(start()); return [await outcome(${ofStart}), await outcome(${ofLocal})];`;
-    const move = text(/^bad_options: .*"muster actors move \S*state \$DATABASE_URL"/);
-    expect(await run(project, body)).toEqual([move, move]);
-    await muster('actors', 'move', project.path('.muster/state'), url);
-    expect(await run(project, `return count(${ofStart});`, production)).toEqual(all(2));
-    const remove = text(/^bad_options: .*already in use.*Remove or rename the folder/);
-    expect(await run(other, body)).toEqual([remove, remove]);
-  });
+  it.skipIf(lacksPostgres())(
+    'keeps a database from being used until its state has moved there',
+    { tags: 'long' },
+    async () => {
+      const [project, other] = [new Project(stateful), new Project(stateful)];
+      const url = await newDatabase(await lazyServer());
+      const [ofStart, ofLocal] = [
+        `start({ database: '${url}' })`,
+        `local({ logs: { kind: 'postgres', url: '${url}' } })`,
+      ];
+      const body = `await count(start()); return [await outcome(${ofStart}), await outcome(${ofLocal})];`;
+      const move = text(/^bad_options: .*"muster actors move \S*state \$DATABASE_URL"/);
+      expect(await run(project, body)).toEqual([move, move]);
+      await muster('actors', 'move', project.path('.muster/state'), url);
+      expect(await run(project, `return count(${ofStart});`, production)).toEqual(all(2));
+      const remove = text(/^bad_options: .*already in use.*Remove or rename the folder/);
+      expect(await run(other, body)).toEqual([remove, remove]);
+    },
+  );
 
   it.skipIf(lacksPostgres())(
     "does not stand in for a database in which copies would overwrite each other's snapshots",

@@ -95,6 +95,7 @@ const own = call('own', 'own (internal)');
 describe('OpenTelemetry', { timeout: 120_000 }, () => {
   it.skipIf(lacksPostgres())(
     'follows each request of a service into its jobs, and sees nothing of Muster itself',
+    { tags: 'long' },
     async () => {
       const server = await startPostgres();
       onTestFinished(() => server.stop());
@@ -193,7 +194,7 @@ describe('OpenTelemetry', { timeout: 120_000 }, () => {
     expect(errors).toBe('');
   });
 
-  it('passes through processes without a tracer, and costs a strict node no executors', async () => {
+  it('passes through processes without a tracer, and costs a strict node no executors', { tags: 'long' }, async () => {
     const project = new Project(jobs);
     project.write(
       'local.js',

@@ -37,6 +37,7 @@ it.each([
   ['commonjs', '--import'],
 ])(
   'The tsx of a project of type %s, loaded by %s, runs its jobs and checkpoints, with their lines, also when the files are gone',
+  { tags: 'long' },
   async (type, by) => {
     const execArgv = by === 'Muster' ? [] : [by, import.meta.resolve('tsx-for-tests')];
     const dir = project(type + by, {

@@ -57,7 +57,7 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
   });
   afterAll(() => browser.close());
 
-  it('of a restarted service finds stored actors without starting them, page by page', async () => {
+  it('of a restarted service finds stored actors without starting them, page by page', { tags: 'long' }, async () => {
     const project = browsedProject();
     const before = project.start(`
       const keys = [...Array.from({ length: 130 }, (_, n) => 'c' + String(n).padStart(3, '0')), 'b'.repeat(500)];
@@ -88,67 +88,71 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     await expectRows(page, ['cart/c129 ready', 'room/c129 ready']);
   });
 
-  it('shows a failed step after a kill, resumes its workflow, and cancels and pauses another', async () => {
-    const project = browsedProject();
-    project.write('broken');
-    const { child } = await startBrowsed(
-      project,
-      `for (const name of ['release-1', 'release-2', 'foreign']) await engineOf(name).execute().done.catch(() => {});
+  it(
+    'shows a failed step after a kill, resumes its workflow, and cancels and pauses another',
+    { tags: 'long' },
+    async () => {
+      const project = browsedProject();
+      project.write('broken');
+      const { child } = await startBrowsed(
+        project,
+        `for (const name of ['release-1', 'release-2', 'foreign']) await engineOf(name).execute().done.catch(() => {});
       await Promise.all(Array.from({ length: 50 }, (_, n) =>
         new Engine(cluster, { run: 'build-' + n }).register('build').execute().done))`,
-    );
-    child.signal('SIGKILL');
-    await child.gone('the first service');
-    const { url } = await startBrowsed(project, '');
-    const page = await open(`${url}#/runs?page=9`);
-    await page.getByText('Page 9 of 2').waitFor();
-    expect.soft(await page.locator('.empty').textContent()).toBe('The list ends before this page.');
-    await page.getByRole('link', { name: 'First' }).click();
-    await page.getByText('Page 1 of 2').waitFor();
-    await page.getByRole('link', { name: 'Next' }).click();
-    await expectRows(page, ['foreign failed', 'release-2 failed', 'release-1 failed']);
-    await expectToFit(page, 'workflows');
-    await page.getByRole('link', { name: 'failed 3' }).click();
-    await page.getByLabel('Search workflows').fill('ASE-1');
-    await expectRows(page, ['release-1 failed']);
+      );
+      child.signal('SIGKILL');
+      await child.gone('the first service');
+      const { url } = await startBrowsed(project, '');
+      const page = await open(`${url}#/runs?page=9`);
+      await page.getByText('Page 9 of 2').waitFor();
+      expect.soft(await page.locator('.empty').textContent()).toBe('The list ends before this page.');
+      await page.getByRole('link', { name: 'First' }).click();
+      await page.getByText('Page 1 of 2').waitFor();
+      await page.getByRole('link', { name: 'Next' }).click();
+      await expectRows(page, ['foreign failed', 'release-2 failed', 'release-1 failed']);
+      await expectToFit(page, 'workflows');
+      await page.getByRole('link', { name: 'failed 3' }).click();
+      await page.getByLabel('Search workflows').fill('ASE-1');
+      await expectRows(page, ['release-1 failed']);
 
-    await page.getByRole('link', { name: 'release-1' }).click();
-    await expectSteps(page, ['done', 'failed', 'not completed']);
-    await page.locator('.cause .bad', { hasText: 'The disk of [mail] is full' }).waitFor();
-    await page.getByText('Stack').click();
-    expect(await page.content()).not.toContain('ann@example.com');
-    await expectToFit(page, 'workflow');
-    rmSync(project.path('broken'));
-    await press(page, 'Resume');
-    await expectSteps(page, ['done', 'done', 'done']);
-    expect(await page.locator('.cause').count()).toBe(0);
+      await page.getByRole('link', { name: 'release-1' }).click();
+      await expectSteps(page, ['done', 'failed', 'not completed']);
+      await page.locator('.cause .bad', { hasText: 'The disk of [mail] is full' }).waitFor();
+      await page.getByText('Stack').click();
+      expect(await page.content()).not.toContain('ann@example.com');
+      await expectToFit(page, 'workflow');
+      rmSync(project.path('broken'));
+      await press(page, 'Resume');
+      await expectSteps(page, ['done', 'done', 'done']);
+      expect(await page.locator('.cause').count()).toBe(0);
 
-    project.write('slow');
-    await page.goto(`${url}#/runs/release-2`);
-    await press(page, 'Resume');
-    await expectSteps(page, ['done', 'running', 'waiting']);
-    const refused = await fetch(`${url}observer/api/run`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', 'sec-fetch-site': 'same-origin' },
-      body: JSON.stringify({ run: 'release-2', op: 'cancel' }),
-    });
-    expect(refused.status).toBe(403);
-    await press(page, 'Cancel');
-    await page.locator('.state', { hasText: 'cancelled' }).waitFor();
-    await press(page, 'Resume');
-    await expectSteps(page, ['done', 'running', 'waiting']);
-    await press(page, 'Pause');
-    await page.getByText('release-2 pauses when').waitFor();
-    rmSync(project.path('slow'));
-    await page.locator('.state', { hasText: 'paused' }).waitFor();
+      project.write('slow');
+      await page.goto(`${url}#/runs/release-2`);
+      await press(page, 'Resume');
+      await expectSteps(page, ['done', 'running', 'waiting']);
+      const refused = await fetch(`${url}observer/api/run`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json', 'sec-fetch-site': 'same-origin' },
+        body: JSON.stringify({ run: 'release-2', op: 'cancel' }),
+      });
+      expect(refused.status).toBe(403);
+      await press(page, 'Cancel');
+      await page.locator('.state', { hasText: 'cancelled' }).waitFor();
+      await press(page, 'Resume');
+      await expectSteps(page, ['done', 'running', 'waiting']);
+      await press(page, 'Pause');
+      await page.getByText('release-2 pauses when').waitFor();
+      rmSync(project.path('slow'));
+      await page.locator('.state', { hasText: 'paused' }).waitFor();
 
-    await page.goto(`${url}#/runs/foreign`);
-    await page.getByTitle(/lacks the steps of this workflow/).waitFor();
-    for (const name of ['nothing', '*']) {
-      await page.goto(`${url}#/runs/${name}`);
-      await page.getByText('There is no workflow of this name.').waitFor();
-    }
-  });
+      await page.goto(`${url}#/runs/foreign`);
+      await page.getByTitle(/lacks the steps of this workflow/).waitFor();
+      for (const name of ['nothing', '*']) {
+        await page.goto(`${url}#/runs/${name}`);
+        await page.getByText('There is no workflow of this name.').waitFor();
+      }
+    },
+  );
 
   it('refuses a pause that nothing would end, hides keys through format, and lists no internal requests', async () => {
     const project = browsedProject();
@@ -209,38 +213,42 @@ describe.skipIf(lacksBrowser)('The dashboard', () => {
     await expectSteps(page, ['done', 'done', 'done']);
   });
 
-  it.skipIf(lacksPostgres())('of each copy shows the same, and resumes a workflow through its queued job', async () => {
-    const database = await startPostgres();
-    onTestFinished(() => database.stop());
-    const project = browsedProject();
-    project.write('broken');
-    const options = { database: database.url };
-    const first = await startBrowsed(
-      project,
-      `await cluster.actor('cart', 'ann').call('add');
+  it.skipIf(lacksPostgres())(
+    'of each copy shows the same, and resumes a workflow through its queued job',
+    { tags: 'long' },
+    async () => {
+      const database = await startPostgres();
+      onTestFinished(() => database.stop());
+      const project = browsedProject();
+      project.write('broken');
+      const options = { database: database.url };
+      const first = await startBrowsed(
+        project,
+        `await cluster.actor('cart', 'ann').call('add');
       await (await cluster.queue('work').add('release', 'queued', { attempts: 1 })).result().catch(() => {})`,
-      options,
-    );
-    const rooms = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'];
-    const code = `for (const key of ${JSON.stringify(rooms)}) await cluster.actor('room', key).call('add')`;
-    const second = await startBrowsed(project, code, options);
-    const idle = await startBrowsed(project, '', { ...options, work: false });
-    const page = await open(first.url);
-    for (const { url } of [first, second, idle]) {
-      await page.goto(`${url}#/actors`);
-      await expectRows(page, [expect.stringMatching(/^cart\/ann /), ...rooms.map((key) => `room/${key} ready`)]);
-      await page.goto(`${url}#/runs`);
-      await expectRows(page, ['queued failed']);
-      await page.goto(`${url}#/runs/queued`);
-      await expectSteps(page, ['done', 'failed', 'waiting']);
-    }
-    rmSync(project.path('broken'));
-    await press(page, 'Resume');
-    await page.getByText('Its job in the queue work is retried.').waitFor();
-    await expectSteps(page, ['done', 'done', 'done']);
-  });
+        options,
+      );
+      const rooms = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'];
+      const code = `for (const key of ${JSON.stringify(rooms)}) await cluster.actor('room', key).call('add')`;
+      const second = await startBrowsed(project, code, options);
+      const idle = await startBrowsed(project, '', { ...options, work: false });
+      const page = await open(first.url);
+      for (const { url } of [first, second, idle]) {
+        await page.goto(`${url}#/actors`);
+        await expectRows(page, [expect.stringMatching(/^cart\/ann /), ...rooms.map((key) => `room/${key} ready`)]);
+        await page.goto(`${url}#/runs`);
+        await expectRows(page, ['queued failed']);
+        await page.goto(`${url}#/runs/queued`);
+        await expectSteps(page, ['done', 'failed', 'waiting']);
+      }
+      rmSync(project.path('broken'));
+      await press(page, 'Resume');
+      await page.getByText('Its job in the queue work is retried.').waitFor();
+      await expectSteps(page, ['done', 'done', 'done']);
+    },
+  );
 
-  it('of nodes counts and lists earlier failures, and merges the actors of all nodes', async () => {
+  it('of nodes counts and lists earlier failures, and merges the actors of all nodes', { tags: 'long' }, async () => {
     const lab = new Lab({ spares: 0 });
     onTestFinished(() => lab.close());
     const nodes = (await lab.nodes(['a', 'b'], { jobs: browsedJobs })).map(({ address }) => address);

@@ -155,7 +155,7 @@ describe.skipIf(lacksBrowser)('The dashboard of a Cluster.start service', { time
     }
   });
 
-  it('says since when it is stale or cut off, and muster dashboard follows a restart', async () => {
+  it('says since when it is stale or cut off, and muster dashboard follows a restart', { tags: 'long' }, async () => {
     const project = operatedProject();
     const { url, child } = await startOperated(project, "await work.add('mail', { to: 'ann' }, { id: 'kept' });");
     const flags = ['--listen', '127.0.0.1:0', '--show-job-data'];
@@ -181,7 +181,7 @@ describe.skipIf(lacksBrowser)('The dashboard of a Cluster.start service', { time
     await outside.getByText('Healthy').waitFor();
   });
 
-  it.skipIf(lacksPostgres())('shows the same queue in each copy', async () => {
+  it.skipIf(lacksPostgres())('shows the same queue in each copy', { tags: 'long' }, async () => {
     const project = operatedProject();
     const options = { database: await newDatabase(await lazyServer()) };
     const first = await startOperated(project, "await work.add('mail', {}, { id: 'a', delay: 600_000 });", options);

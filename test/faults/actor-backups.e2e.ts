@@ -31,17 +31,21 @@ async function backUp(name: string, nodes: Worker[]) {
   };
 }
 
-it('An export keeps the earlier backup if a node with logs is left out or down, or a kind has no actors', async () => {
-  const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
-  const expectRefused = await backUp('nodes.jsonl', [a, b]);
-  await expectRefused(/^1 .*incomplete, because of node b/, 'quietAccount', ...reach(a));
-  await expectRefused(/^1 .*no actor of the kind account/i, 'account', ...reach(a, b));
-  b.signal('SIGKILL');
-  await b.ended;
-  await expectRefused(/^1 .*incomplete/, 'quietAccount', ...reach(a, b));
-  const logs = ['--logs', join(lab.dir, 'data-b/logs')];
-  await expectRefused(/^1 .*no actor of the kind acount/i, 'quietAccount', 'acount', ...logs);
-});
+it(
+  'An export keeps the earlier backup if a node with logs is left out or down, or a kind has no actors',
+  { tags: 'long' },
+  async () => {
+    const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
+    const expectRefused = await backUp('nodes.jsonl', [a, b]);
+    await expectRefused(/^1 .*incomplete, because of node b/, 'quietAccount', ...reach(a));
+    await expectRefused(/^1 .*no actor of the kind account/i, 'account', ...reach(a, b));
+    b.signal('SIGKILL');
+    await b.ended;
+    await expectRefused(/^1 .*incomplete/, 'quietAccount', ...reach(a, b));
+    const logs = ['--logs', join(lab.dir, 'data-b/logs')];
+    await expectRefused(/^1 .*no actor of the kind acount/i, 'quietAccount', 'acount', ...logs);
+  },
+);
 
 it.skipIf(lacks('nats-server'))('An export keeps the earlier backup if NATS has come back empty', async () => {
   const nats = await startNats();

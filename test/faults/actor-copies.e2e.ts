@@ -48,30 +48,34 @@ async function keyAt(cluster: Cluster, kind: string, copy: string): Promise<stri
 }
 
 describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
-  it('actors go to the new code with their subscribers, and an old copy that starts again takes none that it cannot read', async () => {
-    const { start } = await service();
-    const a = await start('a', { plainActors: 'shared' });
-    for (const kind of ['cart', 'card', 'pass']) await callAll(a, kind, 'add');
-    const rooms = a.actors as Record<string, { subscribe(key: string): Promise<AsyncIterable<unknown>> }>;
-    const lines = (await rooms['room']!.subscribe('lobby'))[Symbol.asyncIterator]();
-    await a.actor('room', 'lobby').call('say');
-    const b = await start('b', { plainActors: 'shared' });
-    await expect.poll(() => b.actor('room', 'lobby').call('added'), patience).toBe('b');
-    await a.actor('room', 'lobby').call('say');
-    expect([(await lines.next()).value, (await lines.next()).value]).toEqual([{ message: 'a' }, { message: 'b' }]);
-    await lines.return?.();
-    await a.close();
-    expect(await callAll(b, 'cart', 'add')).toEqual(keys.map(() => 2));
+  it(
+    'actors go to the new code with their subscribers, and an old copy that starts again takes none that it cannot read',
+    { tags: 'long' },
+    async () => {
+      const { start } = await service();
+      const a = await start('a', { plainActors: 'shared' });
+      for (const kind of ['cart', 'card', 'pass']) await callAll(a, kind, 'add');
+      const rooms = a.actors as Record<string, { subscribe(key: string): Promise<AsyncIterable<unknown>> }>;
+      const lines = (await rooms['room']!.subscribe('lobby'))[Symbol.asyncIterator]();
+      await a.actor('room', 'lobby').call('say');
+      const b = await start('b', { plainActors: 'shared' });
+      await expect.poll(() => b.actor('room', 'lobby').call('added'), patience).toBe('b');
+      await a.actor('room', 'lobby').call('say');
+      expect([(await lines.next()).value, (await lines.next()).value]).toEqual([{ message: 'a' }, { message: 'b' }]);
+      await lines.return?.();
+      await a.close();
+      expect(await callAll(b, 'cart', 'add')).toEqual(keys.map(() => 2));
 
-    await expect(b.actor('card', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
-    await expect(b.actor('pass', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
-    const again = await start('a', { plainActors: 'shared' });
-    expect(await callAll(again, 'cart', 'add')).toEqual(keys.map(() => 3));
-  });
+      await expect(b.actor('card', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
+      await expect(b.actor('pass', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
+      const again = await start('a', { plainActors: 'shared' });
+      expect(await callAll(again, 'cart', 'add')).toEqual(keys.map(() => 3));
+    },
+  );
 });
 
 describe.skipIf(lacksPostgres())('An actor at another copy', () => {
-  it('takes and returns streams, files and a Uint8Array', async () => {
+  it('takes and returns streams, files and a Uint8Array', { tags: 'long' }, async () => {
     const { start } = await service();
     const [a, b] = [await start('a'), await start('b')];
     const account = a.actor('account', await keyAt(b, 'account', 'b'));
@@ -87,7 +91,7 @@ describe.skipIf(lacksPostgres())('An actor at another copy', () => {
 });
 
 describe.skipIf(lacksPostgres())('Actors that wait for the database', () => {
-  it('start although that has taken longer than their startMs', async () => {
+  it('start although that has taken longer than their startMs', { tags: 'long' }, async () => {
     const { local, url } = await service();
     const a = await local('a', { nodes: 1, logs: { kind: 'postgres', url, timeout: 60_000 } });
     await a.actor('hasty', 'first').call('where');
@@ -180,37 +184,41 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     expect(said.filter((line) => !/^a queue cannot be reached .*overall timeout/.test(line))).toEqual([]);
   });
 
-  it('hand over their actors when they close, without an error, and none to a copy that does no work', async () => {
-    const { start, said, file } = await service();
-    const [web, a, b] = [await start('web', { work: false }), await start('a'), await start('b')];
-    const key = await keyAt(web, 'account', 'a');
-    expect(new Set(await callAll(a, 'tally', 'where'))).toEqual(new Set('ab'));
-    const added = await Promise.all(keys.map(() => web.queue('mails', patience).add('whoami', undefined)));
-    expect(await Promise.all(added.map((job) => job.result()))).not.toContain('web');
+  it(
+    'hand over their actors when they close, without an error, and none to a copy that does no work',
+    { tags: 'long' },
+    async () => {
+      const { start, said, file } = await service();
+      const [web, a, b] = [await start('web', { work: false }), await start('a'), await start('b')];
+      const key = await keyAt(web, 'account', 'a');
+      expect(new Set(await callAll(a, 'tally', 'where'))).toEqual(new Set('ab'));
+      const added = await Promise.all(keys.map(() => web.queue('mails', patience).add('whoami', undefined)));
+      expect(await Promise.all(added.map((job) => job.result()))).not.toContain('web');
 
-    const held = web.actor('account', key).call('hold', { began: file('began'), until: file('go') });
-    await expect.poll(() => existsSync(file('began')), patience).toBe(true);
-    const waiting = b.actor('account', key).call('where');
-    let [rounds, isOver] = [0, false];
-    const load = (async () => {
-      for (const isOn = (): boolean => !isOver; isOn();) {
-        rounds += 1;
-        expect(await callAll(web, 'tally', 'add')).toEqual(keys.map(() => rounds));
-      }
-    })();
-    const closed = a.close();
-    // Only the actor with the running handler waits for it.
-    await expect.poll(async () => new Set(await callAll(web, 'tally', 'where')), patience).toEqual(new Set('b'));
-    writeFileSync(file('go'), '');
-    expect([await held, await waiting]).toEqual(['a', expect.stringMatching(/^[ab]$/)]);
-    await closed;
-    isOver = true;
-    await load;
-    expect(new Set(await callAll(web, 'account', 'where'))).toEqual(new Set('b'));
-    expect([readFileSync(file('began'), 'utf8'), said]).toEqual(['a\n', []]);
-  });
+      const held = web.actor('account', key).call('hold', { began: file('began'), until: file('go') });
+      await expect.poll(() => existsSync(file('began')), patience).toBe(true);
+      const waiting = b.actor('account', key).call('where');
+      let [rounds, isOver] = [0, false];
+      const load = (async () => {
+        for (const isOn = (): boolean => !isOver; isOn();) {
+          rounds += 1;
+          expect(await callAll(web, 'tally', 'add')).toEqual(keys.map(() => rounds));
+        }
+      })();
+      const closed = a.close();
+      // Only the actor with the running handler waits for it.
+      await expect.poll(async () => new Set(await callAll(web, 'tally', 'where')), patience).toEqual(new Set('b'));
+      writeFileSync(file('go'), '');
+      expect([await held, await waiting]).toEqual(['a', expect.stringMatching(/^[ab]$/)]);
+      await closed;
+      isOver = true;
+      await load;
+      expect(new Set(await callAll(web, 'account', 'where'))).toEqual(new Set('b'));
+      expect([readFileSync(file('began'), 'utf8'), said]).toEqual(['a\n', []]);
+    },
+  );
 
-  it('hold the messages to each other while the database restarts', async () => {
+  it('hold the messages to each other while the database restarts', { tags: 'long' }, async () => {
     const server = await startPostgres();
     onTestFinished(() => server.stop());
     const { start } = await service(server);
@@ -232,7 +240,7 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
       'use',
       'create table muster.relay (n bigint, version int, recipient text, at timestamptz, head bytea, body bytea)',
     ],
-  ])('do not start if they may not %s the relay', async (_, table) => {
+  ])('do not start if they may not %s the relay', { tags: 'long' }, async (_, table) => {
     const { url, start, local } = await service();
     const first = await start('a');
     await first.actor('account', 'first').call('add');
@@ -252,7 +260,7 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     await expect(local('c', { logs, nodes: 1 })).rejects.toMatchObject(refusal);
   });
 
-  it('share plain actors with Cluster.local too, unless an option keeps them apart', async () => {
+  it('share plain actors with Cluster.local too, unless an option keeps them apart', { tags: 'long' }, async () => {
     const { local, said, file } = await service();
     const a = await local('a', { dataDir: file('data'), plainActors: 'separate' });
     const [b, c] = [await local('b', {}), await local('c', { nodes: 1 })];

@@ -56,6 +56,7 @@ it('Operators list, repeat and discard a failed reminder, with operate and with 
 
 it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
   'A backup of a running node brings its actors to Redis, NATS and PostgreSQL, where reminders fire, actors expire, one is deleted, and a stuck message is discarded',
+  { tags: 'long' },
   async () => {
     const [redis, nats, postgres] = await Promise.all([startRedis(), startNats(), startPostgres()]);
     onTestFinished(async () => void (await Promise.all([redis.stop(), nats.stop(), postgres.stop()])));

@@ -27,56 +27,64 @@ async function kill(node: Worker): Promise<void> {
 
 const add = (cluster: Cluster) => cluster.actor('quietAccount', 'ada').call('add', {});
 
-it('A node brings its logs to a new store, or an operator moves them, and the old store is refused from then on', async () => {
-  const [old, next] = [join(lab.dir, 'data-m/logs'), join(lab.dir, 'elsewhere')];
-  const start = async (logs?: string) => {
-    const node = await lab.node('m', { jobs, args: logs === undefined ? [] : ['--logs', logs] });
-    return { node, cluster: await lab.cluster([node.address]) };
-  };
-  const first = await start();
-  expect(await add(first.cluster)).toBe(1);
-  expect(await actors(['move', old, next])).toMatch(/^2 .*Stop it first/);
-  await kill(first.node);
+it(
+  'A node brings its logs to a new store, or an operator moves them, and the old store is refused from then on',
+  { tags: 'long' },
+  async () => {
+    const [old, next] = [join(lab.dir, 'data-m/logs'), join(lab.dir, 'elsewhere')];
+    const start = async (logs?: string) => {
+      const node = await lab.node('m', { jobs, args: logs === undefined ? [] : ['--logs', logs] });
+      return { node, cluster: await lab.cluster([node.address]) };
+    };
+    const first = await start();
+    expect(await add(first.cluster)).toBe(1);
+    expect(await actors(['move', old, next])).toMatch(/^2 .*Stop it first/);
+    await kill(first.node);
 
-  expect(await actors(['move', old, next])).toMatch(/^0 Moved the logs of 1 actor\./);
-  const moved = await start(next);
-  expect(await add(moved.cluster)).toBe(2);
-  await kill(moved.node);
-  const brought = await start(join(lab.dir, 'third'));
-  expect(await add(brought.cluster)).toBe(3);
-  expect(await actors(['rebalance'], brought.node)).toMatch(/^0 Moved the logs of 0 actors/);
-  await kill(brought.node);
+    expect(await actors(['move', old, next])).toMatch(/^0 Moved the logs of 1 actor\./);
+    const moved = await start(next);
+    expect(await add(moved.cluster)).toBe(2);
+    await kill(moved.node);
+    const brought = await start(join(lab.dir, 'third'));
+    expect(await add(brought.cluster)).toBe(3);
+    expect(await actors(['rebalance'], brought.node)).toMatch(/^0 Moved the logs of 0 actors/);
+    await kill(brought.node);
 
-  const back = await start();
-  expect(await failureOf(add(back.cluster))).toMatchObject({
-    message: expect.stringContaining(`were moved to ${next}`) as string,
-  });
-  expect(await actors(['accept', 'm'], back.node)).toMatch(/^0 m goes on/);
-  expect(await add(back.cluster)).toBe(2);
-});
+    const back = await start();
+    expect(await failureOf(add(back.cluster))).toMatchObject({
+      message: expect.stringContaining(`were moved to ${next}`) as string,
+    });
+    expect(await actors(['accept', 'm'], back.node)).toMatch(/^0 m goes on/);
+    expect(await add(back.cluster)).toBe(2);
+  },
+);
 
-it('An operator gives up a lost node, whose actors a new service has refused until then', async () => {
-  const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
-  const both = await lab.cluster([a.address, b.address]);
-  const keys = ['1', '2', '3', '4', '5', '6'];
-  const homes = await Promise.all(
-    keys.map(async (key) => {
-      await both.actor('quietAccount', key).call('add', {});
-      return ((await both.actor('quietAccount', key).call('read')) as { node: string }).node;
-    }),
-  );
-  await kill(b);
-  const nodes = (async function* () {
-    yield [a.address];
-  })();
-  const lost = (await lab.cluster([a.address], { nodes })).actor('quietAccount', keys[homes.indexOf('b')] as string);
-  expect(await failureOf(lost.call('add', {}))).toMatchObject({
-    message: expect.stringContaining('muster actors give-up b') as string,
-  });
-  expect(await actors(['nodes'], a)).toMatch(/^0 NODE.*\na +present +quietAccount\nb +missing +quietAccount\n$/);
-  expect(await actors(['give-up', 'b'], a)).toMatch(/^0 /);
-  expect(await lost.call('add', {})).toBe(1);
-});
+it(
+  'An operator gives up a lost node, whose actors a new service has refused until then',
+  { tags: 'long' },
+  async () => {
+    const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
+    const both = await lab.cluster([a.address, b.address]);
+    const keys = ['1', '2', '3', '4', '5', '6'];
+    const homes = await Promise.all(
+      keys.map(async (key) => {
+        await both.actor('quietAccount', key).call('add', {});
+        return ((await both.actor('quietAccount', key).call('read')) as { node: string }).node;
+      }),
+    );
+    await kill(b);
+    const nodes = (async function* () {
+      yield [a.address];
+    })();
+    const lost = (await lab.cluster([a.address], { nodes })).actor('quietAccount', keys[homes.indexOf('b')] as string);
+    expect(await failureOf(lost.call('add', {}))).toMatchObject({
+      message: expect.stringContaining('muster actors give-up b') as string,
+    });
+    expect(await actors(['nodes'], a)).toMatch(/^0 NODE.*\na +present +quietAccount\nb +missing +quietAccount\n$/);
+    expect(await actors(['give-up', 'b'], a)).toMatch(/^0 /);
+    expect(await lost.call('add', {})).toBe(1);
+  },
+);
 
 it('A local cluster with dataDir waits for a running message and a slow last snapshot when it closes, and warns of one that fails', async () => {
   const slow = new URL('../fixtures/jobs/slow-snapshots.mjs', import.meta.url);
@@ -112,7 +120,7 @@ it('A local cluster with dataDir keeps its actors for the next one, which needs 
   expect(readdirSync(dataDir)).toEqual(['n1', 'n2', 'snapshots']);
 });
 
-it('A local cluster begins new runs after the logs of a node were moved to another', async () => {
+it('A local cluster begins new runs after the logs of a node were moved to another', { tags: 'long' }, async () => {
   const dataDir = join(lab.dir, 'local-runs');
   const steps = new URL('../fixtures/jobs/engine.mjs', import.meta.url);
   const file = join(lab.dir, 'announced');
@@ -130,6 +138,7 @@ it('A local cluster begins new runs after the logs of a node were moved to anoth
 
 it.skipIf(lacks('redis-server'))(
   'No node starts on a Redis without an append-only file, but its logs can move away',
+  { tags: 'long' },
   async () => {
     const redis = await startRedis(['--appendonly', 'no']);
     onTestFinished(() => redis.stop());

@@ -56,56 +56,60 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     await suite.expectRecovery();
   });
 
-  it.for(['killed', 'frozen'])('finish their calls, each once, when two leaders in turn are %s', async (fault) => {
-    const members = await prepared(3);
-    const [bystander, ...others] = members as [NatsServer, ...NatsServer[]];
-    const options = { servers: [bystander.url], replicas: 3, timeout: 40_000 };
-    const [store, connector] = [await natsLogs(options), await natsConnector(options)];
-    onTestFinished(async () => void (await Promise.all([store.close(), connector.close()])));
-    const [key, short] = [await connector.put(Buffer.of(7)), store.open('short')];
-    const logs = ['a', 'b', 'c', 'd'].map((name) => ({ log: store.open(name), sent: [] as string[] }));
-    const calls: (() => Promise<unknown>)[] = [
-      ...logs.map(({ log, sent }, n) => async () => {
-        const [value, after] = [`${sent.length}`, sent.length];
-        sent.push(value);
-        expect(await log.append([Buffer.from(value)], n % 2 ? { after } : {})).toBe(after + 1);
-      }),
-      async () => short.trim(await short.append([Buffer.of(1)])),
-      () => short.end(),
-      async () => expect(await connector.get(key)).toHaveLength(1),
-      async () => expect(await connector.exists(await connector.put(Buffer.of(1)))).toBe(true),
-      async () => connector.evict(await connector.put(Buffer.of(1))),
-      () => connector.put(Buffer.alloc(1_100_000)).then(() => short.end()),
-    ];
-    const repeat = (count: number): Promise<unknown> =>
-      Promise.all(
-        calls.map(async (call, at) => {
-          for (let n = 0; n < (at < logs.length ? count : count / 50); n += 1) await call();
+  it.for(['killed', 'frozen'])(
+    'finish their calls, each once, when two leaders in turn are %s',
+    { tags: 'long' },
+    async (fault) => {
+      const members = await prepared(3);
+      const [bystander, ...others] = members as [NatsServer, ...NatsServer[]];
+      const options = { servers: [bystander.url], replicas: 3, timeout: 40_000 };
+      const [store, connector] = [await natsLogs(options), await natsConnector(options)];
+      onTestFinished(async () => void (await Promise.all([store.close(), connector.close()])));
+      const [key, short] = [await connector.put(Buffer.of(7)), store.open('short')];
+      const logs = ['a', 'b', 'c', 'd'].map((name) => ({ log: store.open(name), sent: [] as string[] }));
+      const calls: (() => Promise<unknown>)[] = [
+        ...logs.map(({ log, sent }, n) => async () => {
+          const [value, after] = [`${sent.length}`, sent.length];
+          sent.push(value);
+          expect(await log.append([Buffer.from(value)], n % 2 ? { after } : {})).toBe(after + 1);
         }),
-      );
-    /** The server of the connections stays, so that nothing but the election tells of the fault. */
-    const leaderElsewhere = (stream: string): Promise<NatsServer> =>
-      poll(async () => {
-        const leader = await leaderOf(members, stream);
-        if (others.includes(leader)) return leader;
-        await stepDown(bystander, stream);
-        return undefined;
-      });
-    for (const stream of ['MUSTER_LOG', 'MUSTER']) {
-      const leader = await leaderElsewhere(stream);
-      const working = repeat(500);
-      await Promise.all([working, short.end().then(() => (fault === 'killed' ? leader.kill() : leader.freeze()))]);
-      // After a thaw, a leader of 2.9.10 can keep other messages than the rest of its cluster, whichever client writes.
-      if (fault === 'frozen') await leader.kill();
-      await leader.revive();
-      await repeat(100);
-    }
-    for (const { log, sent } of logs) {
-      const found: string[] = [];
-      for await (const { value } of log.read()) found.push(Buffer.from(value).toString());
-      expect(found).toEqual(sent);
-    }
-  });
+        async () => short.trim(await short.append([Buffer.of(1)])),
+        () => short.end(),
+        async () => expect(await connector.get(key)).toHaveLength(1),
+        async () => expect(await connector.exists(await connector.put(Buffer.of(1)))).toBe(true),
+        async () => connector.evict(await connector.put(Buffer.of(1))),
+        () => connector.put(Buffer.alloc(1_100_000)).then(() => short.end()),
+      ];
+      const repeat = (count: number): Promise<unknown> =>
+        Promise.all(
+          calls.map(async (call, at) => {
+            for (let n = 0; n < (at < logs.length ? count : count / 50); n += 1) await call();
+          }),
+        );
+      /** The server of the connections stays, so that nothing but the election tells of the fault. */
+      const leaderElsewhere = (stream: string): Promise<NatsServer> =>
+        poll(async () => {
+          const leader = await leaderOf(members, stream);
+          if (others.includes(leader)) return leader;
+          await stepDown(bystander, stream);
+          return undefined;
+        });
+      for (const stream of ['MUSTER_LOG', 'MUSTER']) {
+        const leader = await leaderElsewhere(stream);
+        const working = repeat(500);
+        await Promise.all([working, short.end().then(() => (fault === 'killed' ? leader.kill() : leader.freeze()))]);
+        // After a thaw, a leader of 2.9.10 can keep other messages than the rest of its cluster, whichever client writes.
+        if (fault === 'frozen') await leader.kill();
+        await leader.revive();
+        await repeat(100);
+      }
+      for (const { log, sent } of logs) {
+        const found: string[] = [];
+        for await (const { value } of log.read()) found.push(Buffer.from(value).toString());
+        expect(found).toEqual(sent);
+      }
+    },
+  );
 
   it('keep the other objects and logs on a replica that crashes after an eviction and a trim', async () => {
     const members = await prepared(3);
@@ -267,10 +271,10 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     await expect(reading).rejects.toThrow('the group "g" of the topic "t" was removed');
   });
 
-  it('read 200 items of 900 KB, which is more than a server keeps for a client', async () => {
+  it('read 200 items of 900 KB, which is more than a server keeps for a client', { tags: 'long' }, async () => {
     const server = await natsServer();
     const suite = await FaultSuite.open(natsSubjects({ servers: [server.url], timeout: 60_000 }, 900_000));
     await suite.expectWrites(200);
     await suite.expectNothingLost(300_000);
-  }, 600_000);
+  });
 });

@@ -46,7 +46,7 @@ describe('The demo', () => {
     await leavesNothing(lab);
   });
 
-  it('of a file of your own asks all queries, stays up for talk, and goes on Ctrl-C', async () => {
+  it('of a file of your own asks all queries, stays up for talk, and goes on Ctrl-C', { tags: 'long' }, async () => {
     const rows = ['lamp', 'chair', 'sofa', 'bulb'].map((name, i) => ({
       sku: `A-${i}`,
       name,
@@ -119,24 +119,28 @@ describe('The demo', () => {
     await leavesNothing(lab);
   });
 
-  it('of a table with 256 shapes gets its rows back unchanged, names its cell that is no number, and goes on in a --dashboard until Ctrl-C', async () => {
-    const optional = ['a', 'b', 'c', 'd', 'e', 'g', 'h', 'i'];
-    const lines = Array.from({ length: 256 }, (_, n) =>
-      [`row ${n}`, n === 7 ? 'ask' : `(${n})`, ...optional.map((name, bit) => ((n >> bit) & 1 ? name : ''))].join(),
-    );
-    writeFileSync(join(lab.dir, 'shapes.csv'), [`NAME,price,${optional.join()}`, ...lines].join('\n'));
-    const demo = run('main.js', '--data', 'shapes.csv', '--key', 'name', ...small(1), '--no-kill', '--dashboard');
-    const [, url = ''] = await until('it has an address', () => /Open (\S+) in a browser/.exec(demo.output), 50_000);
-    expect(nodesOf(lab, demo)).toHaveLength(1);
-    await until('the queries go on', () => demo.output.includes('The queries go on'), 110_000);
-    expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');
-    expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
-    expect((await fetch(new URL(url).origin)).status).toBe(401);
-    demo.signal('SIGINT');
-    expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
-    expect(demo.errors).toMatch(/^.*"ask" in .*shapes\.csv is not like.*--option 'nullstr=\["", "ask"\]'\.\n$/);
-    await leavesNothing(lab);
-  });
+  it(
+    'of a table with 256 shapes gets its rows back unchanged, names its cell that is no number, and goes on in a --dashboard until Ctrl-C',
+    { tags: 'long' },
+    async () => {
+      const optional = ['a', 'b', 'c', 'd', 'e', 'g', 'h', 'i'];
+      const lines = Array.from({ length: 256 }, (_, n) =>
+        [`row ${n}`, n === 7 ? 'ask' : `(${n})`, ...optional.map((name, bit) => ((n >> bit) & 1 ? name : ''))].join(),
+      );
+      writeFileSync(join(lab.dir, 'shapes.csv'), [`NAME,price,${optional.join()}`, ...lines].join('\n'));
+      const demo = run('main.js', '--data', 'shapes.csv', '--key', 'name', ...small(1), '--no-kill', '--dashboard');
+      const [, url = ''] = await until('it has an address', () => /Open (\S+) in a browser/.exec(demo.output), 50_000);
+      expect(nodesOf(lab, demo)).toHaveLength(1);
+      await until('the queries go on', () => demo.output.includes('The queries go on'), 110_000);
+      expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');
+      expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
+      expect((await fetch(new URL(url).origin)).status).toBe(401);
+      demo.signal('SIGINT');
+      expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
+      expect(demo.errors).toMatch(/^.*"ask" in .*shapes\.csv is not like.*--option 'nullstr=\["", "ask"\]'\.\n$/);
+      await leavesNothing(lab);
+    },
+  );
 
   it('that is killed takes its nodes with it', async () => {
     const demo = run('main.js', ...oneRow, ...small(2), '--no-kill', '--keep');

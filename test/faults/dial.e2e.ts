@@ -87,7 +87,7 @@ describe('A node that dials a service', () => {
     await killed(lab, [node], { accept }, { before });
   });
 
-  it('has none over TLS either, with a certificate that names no host', async () => {
+  it('has none over TLS either, with a certificate that names no host', { tags: 'long' }, async () => {
     const { lab, port, accept } = await place(labs);
     const dir = join(lab.dir, 'certs');
     const command = join(root, 'lib/cli/bin/muster.js');

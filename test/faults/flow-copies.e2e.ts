@@ -59,22 +59,26 @@ async function owned(url: string): Promise<number[]> {
 }
 
 describe.skipIf(lacksPostgres())('Copies of a service', () => {
-  it('all see and control a workflow, which stays with its first user, even one that does no work', async () => {
-    const { start, local, said, file, url } = await service();
-    const web = await start({ work: false });
-    const execution = await begin(web, 'doc', file('never'));
-    for (const other of [await start(), await local()]) {
-      expect(await new Run(other, { run: 'doc' }).overview()).toMatchObject({ status: 'running', isHeld: true });
-      expect(await listRuns(other)).toMatchObject([{ name: 'doc', status: 'running' }]);
-    }
-    const run = new Run(await start(), { run: 'doc' });
-    const tail = run.tail();
-    expect((await tail.next()).value).toMatchObject({ message: 'converting' });
-    await run.cancel();
-    expect(await execution.done.catch(resultOf)).toMatchObject({ status: 'cancelled' });
-    for await (const { checkpoint } of tail) expect(checkpoint).toBe('convert');
-    expect([(await owned(url)).filter((count) => count > 0), said]).toEqual([[2], []]);
-  });
+  it(
+    'all see and control a workflow, which stays with its first user, even one that does no work',
+    { tags: 'long' },
+    async () => {
+      const { start, local, said, file, url } = await service();
+      const web = await start({ work: false });
+      const execution = await begin(web, 'doc', file('never'));
+      for (const other of [await start(), await local()]) {
+        expect(await new Run(other, { run: 'doc' }).overview()).toMatchObject({ status: 'running', isHeld: true });
+        expect(await listRuns(other)).toMatchObject([{ name: 'doc', status: 'running' }]);
+      }
+      const run = new Run(await start(), { run: 'doc' });
+      const tail = run.tail();
+      expect((await tail.next()).value).toMatchObject({ message: 'converting' });
+      await run.cancel();
+      expect(await execution.done.catch(resultOf)).toMatchObject({ status: 'cancelled' });
+      for await (const { checkpoint } of tail) expect(checkpoint).toBe('convert');
+      expect([(await owned(url)).filter((count) => count > 0), said]).toEqual([[2], []]);
+    },
+  );
 
   it('go on with a workflow and a pipeline when the copy that owns them closes', async () => {
     const { start, pipeline, said, file, url } = await service();
@@ -111,7 +115,7 @@ describe.skipIf(lacksPostgres())('Copies of a service', () => {
   });
 });
 
-it('A service repeats a step with changed code only if it has chosen that', async () => {
+it('A service repeats a step with changed code only if it has chosen that', { tags: 'long' }, async () => {
   const project = new Project(ingest);
   const execute = (id: string, changed?: string): string =>
     `await cluster.call('ingest', ${JSON.stringify({ id, changed })});`;

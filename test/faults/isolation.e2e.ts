@@ -147,14 +147,18 @@ describe('An executor is used again', () => {
     expect({ processes: processes.size, connections }).toEqual({ processes: 1, connections: 1 });
   });
 
-  it('and a bug that is planted in executors, by which connections count as leftovers, is noticed here', async () => {
-    const node = await lab.node('c', { args: ['--executors', '1'], jobs: jobsFile('isolation-planted.mjs') });
-    const planted = await lab.cluster([node.address]);
-    const at = await port();
-    const processes = new Set<unknown>();
-    for (let time = 0; time < 3; time += 1) processes.add(await planted.call('queries', at));
-    expect({ processes: processes.size, connections }).toEqual({ processes: 3, connections: 3 });
-  });
+  it(
+    'and a bug that is planted in executors, by which connections count as leftovers, is noticed here',
+    { tags: 'long' },
+    async () => {
+      const node = await lab.node('c', { args: ['--executors', '1'], jobs: jobsFile('isolation-planted.mjs') });
+      const planted = await lab.cluster([node.address]);
+      const at = await port();
+      const processes = new Set<unknown>();
+      for (let time = 0; time < 3; time += 1) processes.add(await planted.call('queries', at));
+      expect({ processes: processes.size, connections }).toEqual({ processes: 3, connections: 3 });
+    },
+  );
 
   it('but not with an interval that a job has left beside its pool', async () => {
     const at = await port();

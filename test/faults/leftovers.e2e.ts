@@ -142,7 +142,7 @@ describe.concurrent('Work that goes on after its job', () => {
     expect(await cluster.call('blocks', 4_000)).toBe(pid);
   });
 
-  it('ends after a failure, although other jobs keep coming to that process', async (test) => {
+  it('ends after a failure, although other jobs keep coming to that process', { tags: 'long' }, async (test) => {
     const { cluster } = await nodes.borrow(test);
     for (const way of [
       'a loop of crypto',
@@ -263,17 +263,21 @@ describe.concurrent('Work that goes on after its job', () => {
   it.for<[string, string[]]>([
     ['a connection', inUse],
     ['anything else', standing],
-  ])('with %s makes a shared process take no new job, and end with its last one', async ([, ways], test) => {
-    const { cluster, node } = await nodes.fresh(test);
-    for (const way of ways) {
-      const neighbour = await follow(cluster);
-      expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);
-      await until(`jobs avoid ${way}`, async () => (await cluster.call('pidShared')) !== neighbour.pid || notYet());
-      expect([way, hasEnded(neighbour.pid), await neighbour.leave()]).toEqual([way, false, undefined]);
-      await until(`the process with ${way} has ended`, () => hasEnded(neighbour.pid));
-    }
-    expect(node.errors).toContain('leavesShared');
-  });
+  ])(
+    'with %s makes a shared process take no new job, and end with its last one',
+    { tags: 'long' },
+    async ([, ways], test) => {
+      const { cluster, node } = await nodes.fresh(test);
+      for (const way of ways) {
+        const neighbour = await follow(cluster);
+        expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);
+        await until(`jobs avoid ${way}`, async () => (await cluster.call('pidShared')) !== neighbour.pid || notYet());
+        expect([way, hasEnded(neighbour.pid), await neighbour.leave()]).toEqual([way, false, undefined]);
+        await until(`the process with ${way} has ended`, () => hasEnded(neighbour.pid));
+      }
+      expect(node.errors).toContain('leavesShared');
+    },
+  );
 
   it('moves the other actors of a shared process, with their state, when the actor that started it has ended', async (test) => {
     const { cluster } = await nodes.useUp(test);

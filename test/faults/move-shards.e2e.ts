@@ -18,34 +18,38 @@ const jobs = fixture('moved-jobs.mjs');
 const shards = [{ id: 0, nodes: ['a'] }];
 
 describe('A shard that is larger than a message', () => {
-  it('moves although its mover is killed, and its old node refuses an old map after a restart', async () => {
-    const [a, b] = await Promise.all([lab.node('a', { jobs }), lab.node('b', { jobs })]);
-    const data = randomBytes(20 * 2 ** 20);
-    writeFileSync(fileAt('a'), data);
-    const addresses = [a.address, b.address];
-    const env = { ...lab.env, OPTIONS: JSON.stringify(lab.options(addresses, { shards })) };
-    const mover = spawn(process.execPath, [fixture('mover.mjs')], { env, stdio: 'inherit' });
-    expect(await once(mover, 'exit')).toEqual([null, 'SIGKILL']);
-    expect(statSync(fileAt('b')).size).toBeLessThan(data.length);
+  it(
+    'moves although its mover is killed, and its old node refuses an old map after a restart',
+    { tags: 'long' },
+    async () => {
+      const [a, b] = await Promise.all([lab.node('a', { jobs }), lab.node('b', { jobs })]);
+      const data = randomBytes(20 * 2 ** 20);
+      writeFileSync(fileAt('a'), data);
+      const addresses = [a.address, b.address];
+      const env = { ...lab.env, OPTIONS: JSON.stringify(lab.options(addresses, { shards })) };
+      const mover = spawn(process.execPath, [fixture('mover.mjs')], { env, stdio: 'inherit' });
+      expect(await once(mover, 'exit')).toEqual([null, 'SIGKILL']);
+      expect(statSync(fileAt('b')).size).toBeLessThan(data.length);
 
-    const cluster = await lab.cluster(addresses, { shards });
-    const sizes = new Set<Promise<unknown>>();
-    const result = await cluster.moveShards(rebalance(await cluster.followShards(), ['b']), {
-      export: 'exportShard',
-      import: 'importShard',
-      drop: 'dropShard',
-      onProgress: ({ step }) => step !== 'wait' && sizes.add(cluster.call('size', undefined, { shard: 0 })),
-    });
-    expect(new Set(await Promise.all(sizes))).toEqual(new Set([data.length]));
-    expect(result).toEqual({ copied: 1, dropped: 1, left: [] });
-    expect([existsSync(fileAt('a')), readFileSync(fileAt('b')).equals(data)]).toEqual([false, true]);
+      const cluster = await lab.cluster(addresses, { shards });
+      const sizes = new Set<Promise<unknown>>();
+      const result = await cluster.moveShards(rebalance(await cluster.followShards(), ['b']), {
+        export: 'exportShard',
+        import: 'importShard',
+        drop: 'dropShard',
+        onProgress: ({ step }) => step !== 'wait' && sizes.add(cluster.call('size', undefined, { shard: 0 })),
+      });
+      expect(new Set(await Promise.all(sizes))).toEqual(new Set([data.length]));
+      expect(result).toEqual({ copied: 1, dropped: 1, left: [] });
+      expect([existsSync(fileAt('a')), readFileSync(fileAt('b')).equals(data)]).toEqual([false, true]);
 
-    a.signal('SIGTERM');
-    await a.gone('the end of node a', 30_000);
-    const again = await lab.node('a', { jobs });
-    const stale = await lab.cluster([again.address, b.address], { shards });
-    expect(await stale.all('size')).toEqual([{ shard: 0, node: 'b', value: data.length }]);
-  });
+      a.signal('SIGTERM');
+      await a.gone('the end of node a', 30_000);
+      const again = await lab.node('a', { jobs });
+      const stale = await lab.cluster([again.address, b.address], { shards });
+      expect(await stale.all('size')).toEqual([{ shard: 0, node: 'b', value: data.length }]);
+    },
+  );
 });
 
 describe('A move', () => {

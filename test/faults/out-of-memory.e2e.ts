@@ -117,15 +117,19 @@ describe.skipIf(lacksCgroups)('In a container of 512 MiB', () => {
     expect(Number.parseFloat(output)).toBeLessThanOrEqual(8);
   });
 
-  it('actors call a burst of parents whose children are parents, and all keep their state', async () => {
-    const output = await runIn512MiB(
-      `import { actor } from 'muster/jobs';
+  it(
+    'actors call a burst of parents whose children are parents, and all keep their state',
+    { tags: 'long' },
+    async () => {
+      const output = await runIn512MiB(
+        `import { actor } from 'muster/jobs';
       export const descend = async (depth, { cluster }) => (depth === 0 ? sleep(50) : cluster.jobs.descend(depth - 1));
       const handlers = { add: async ({ items }, depth, { cluster }) => items.push(await cluster.jobs.descend(depth)) };
       export const cart = actor({ isolation: 'shared', init: () => ({ items: [] }), handlers });`,
-      `const add = (depth) => Promise.all(Array.from({ length: 60 }, (_, n) => cluster.actors.cart('key ' + n).add(depth).catch(({ code }) => code)));
+        `const add = (depth) => Promise.all(Array.from({ length: 60 }, (_, n) => cluster.actors.cart('key ' + n).add(depth).catch(({ code }) => code)));
       for (const depth of [1, 2]) console.log(...new Set(await add(depth)));`,
-    );
-    expect(output).toBe('1\n2');
-  });
+      );
+      expect(output).toBe('1\n2');
+    },
+  );
 });

@@ -61,7 +61,7 @@ it('Progress and log lines arrive while their job blocks, and before it crashes'
 
 it(
   'A queue runs its perNode jobs at once, although calls that only wait get four processes for each CPU',
-  slow,
+  { ...slow, tags: 'long' },
   async () => {
     const jobs = `import { queue } from 'muster/queue';
     export const meetings = queue({ perNode: 20 });

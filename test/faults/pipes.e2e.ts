@@ -71,7 +71,7 @@ describe('A node whose output nobody takes any more', () => {
     expect(await callOften(await addressOf(child))).toBe(child.pid);
   });
 
-  it('keeps no more than 4 MiB of its history', async () => {
+  it('keeps no more than 4 MiB of its history', { tags: 'long' }, async () => {
     const reader = '>(read -r line; echo "$line"; until [ -e go ]; do sleep 0.05; done; exec cat)';
     const { child } = bash(`exec ${commands.worker('d')} ${secret} --json > ${reader}`);
     const cluster = await lab.cluster([await addressOf(child)]);
@@ -99,7 +99,7 @@ describe('A node whose output nobody takes any more', () => {
   });
 });
 
-it('muster dev ends at SIGTERM although nobody takes its output', async () => {
+it('muster dev ends at SIGTERM although nobody takes its output', { tags: 'long' }, async () => {
   const dev = `${commands.muster} dev "${jobs}" ${secret} --count 1 --port ${await freePort()}`;
   const { child } = bash(`exec ${dev} > ${unread('Dashboard')} 2>&1`);
   const address = await addressOf(child);
@@ -157,7 +157,7 @@ describe('A secret that comes through a pipe', () => {
     expect(await child.gone('the command', 30_000)).toMatchObject({ signal: 'SIGTERM' });
   });
 
-  it('as standard input lets SIGTERM end muster before, and in order afterwards', async () => {
+  it('as standard input lets SIGTERM end muster before, and in order afterwards', { tags: 'long' }, async () => {
     const dev = `exec ${commands.muster} dev "${jobs}" --count 1 --port ${await freePort()} --secret -`;
     // More than a pipe holds, so the command reads once it is written.
     const waiting = bash(`${dev} < <(printf '%200000s' ''; echo written >&2; exec sleep 100)`).child;

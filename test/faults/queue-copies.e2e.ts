@@ -20,6 +20,7 @@ async function startCopy(kind: string, url: string, module = 'copies') {
 
 it.skipIf(lacksPgBouncer())(
   'Two copies that share only PostgreSQL behind PgBouncer have one queue and the same actors, and one continues without the other',
+  { tags: 'long' },
   async () => {
     const bouncer = await startPgBouncer(await lazyServer());
     onTestFinished(() => bouncer.stop());
@@ -54,20 +55,24 @@ it.skipIf(lacksPgBouncer())(
   },
 );
 
-it.skipIf(lacksPgBouncer())('A node with a list of peers shares the queue of a copy, and takes it over', async () => {
-  const url = await newDatabase(await lazyServer());
-  const owner = await startCopy('postgres', url, 'copies-queue');
-  const { id } = await owner.mails.add('echo', 1);
-  const lab = new Lab({ spares: 0, timeouts: 'real' });
-  onTestFinished(() => lab.close());
-  const address = `ws://127.0.0.1:${await freePort()}`;
-  const jobs = fileURLToPath(new URL('../fixtures/jobs/copies-queue.mjs', import.meta.url));
-  await lab.node('n1', { jobs, args: ['--logs', url, '--listen', address, '--peers', address] });
-  const mails = (await lab.cluster([address])).queue('mails', patience);
-  await expect.poll(async () => (await mails.stats()).nodes, patience).toHaveLength(2);
-  await owner.cluster.close();
-  expect(await mails.result(id)).toBe(1);
-});
+it.skipIf(lacksPgBouncer())(
+  'A node with a list of peers shares the queue of a copy, and takes it over',
+  { tags: 'long' },
+  async () => {
+    const url = await newDatabase(await lazyServer());
+    const owner = await startCopy('postgres', url, 'copies-queue');
+    const { id } = await owner.mails.add('echo', 1);
+    const lab = new Lab({ spares: 0, timeouts: 'real' });
+    onTestFinished(() => lab.close());
+    const address = `ws://127.0.0.1:${await freePort()}`;
+    const jobs = fileURLToPath(new URL('../fixtures/jobs/copies-queue.mjs', import.meta.url));
+    await lab.node('n1', { jobs, args: ['--logs', url, '--listen', address, '--peers', address] });
+    const mails = (await lab.cluster([address])).queue('mails', patience);
+    await expect.poll(async () => (await mails.stats()).nodes, patience).toHaveLength(2);
+    await owner.cluster.close();
+    expect(await mails.result(id)).toBe(1);
+  },
+);
 
 it.skipIf(lacks('redis-server'))(
   'On Redis, a second copy is told why it has no queue until the first has ended',
@@ -87,6 +92,7 @@ it.skipIf(lacks('redis-server'))(
 
 it.skipIf(lacks('redis-server'))(
   'On Redis, a second copy with actors starts only when the first has ended',
+  { tags: 'long' },
   async () => {
     const redis = await startRedis();
     onTestFinished(() => redis.stop());

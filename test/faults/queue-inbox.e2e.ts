@@ -18,6 +18,7 @@ afterAll(() => lab.close());
 
 it.skipIf(lacksPgBouncer())(
   'Jobs that were committed while no node ran are done by the next one, with log and inbox behind PgBouncer',
+  { tags: 'long' },
   async () => {
     const bouncer = await startPgBouncer(await lazyServer());
     onTestFinished(() => bouncer.stop());

@@ -134,14 +134,14 @@ describe('the next attempt meets nothing of the one before', () => {
   let b: Worker;
   beforeAll(async () => void (b = await startPeer('b')));
 
-  it('if the runner is killed, and its successor does not wait for the lease', async () => {
+  it('if the runner is killed, and its successor does not wait for the lease', { tags: 'long' }, async () => {
     const id = await hang('patient', b);
     process.kill(runnerOf(b) as number, 'SIGKILL');
     expect(await cluster.queue('patient').result(id)).toMatchObject({ living: [] });
     expect(await outcomesOf('patient', id)).toContain('crashed');
   });
 
-  it('if the runner is stopped, which works again afterwards', async () => {
+  it('if the runner is stopped, which works again afterwards', { tags: 'long' }, async () => {
     const id = await hang('brief', b);
     const runner = runnerOf(b) as number;
     process.kill(runner, 'SIGSTOP');
@@ -224,7 +224,7 @@ describe('a node with a queue', () => {
     node.signal('SIGTERM');
   });
 
-  it('needs the certificate of a coordinator with TLS', async () => {
+  it('needs the certificate of a coordinator with TLS', { tags: 'long' }, async () => {
     const file = (name: string): string => join(lab.dir, 'certs', name);
     execFileSync(process.execPath, [muster, 'certs', file(''), '--node', 'safe', '--coordinator', 'coordinator']);
     const tls = { ca: file('ca.pem'), cert: file('coordinator.pem'), key: file('coordinator.key') };

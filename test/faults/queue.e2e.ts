@@ -113,7 +113,7 @@ describe('A queue', () => {
   beforeEach(() => void (lab = new Lab({ spares: 0, timeouts: 'real' })));
   afterEach(() => lab.close());
 
-  it('that has begun on two nodes is reported by both when they meet', async () => {
+  it('that has begun on two nodes is reported by both when they meet', { tags: 'long' }, async () => {
     const jobs = moduleWith(lab, { work: {} });
     const listOf = (id: string): string => join(lab.dir, `peers-${id}`);
     const nodes = await Promise.all(
@@ -170,31 +170,35 @@ describe('A queue', () => {
     ).toEqual([]);
   });
 
-  it.skipIf(lacks('redis-server'))('fails no job while its store is away, and cleans up afterwards', async () => {
-    const redis = await startBroker['redis-server']();
-    onTestFinished(() => redis.stop());
-    const { nodes, queue } = await startQueue(['a'], { store: { kind: 'redis', url: redis.url } });
-    const text = 'x'.repeat(100_000);
-    const [done, removed] = await Promise.all([queue.add('twice', text), queue.add('twice', text)]);
-    await Promise.all([done.result(), removed.result()]);
-    await queue.pause();
-    const waiting = await queue.add('twice', text, { attempts: 1, crashes: 1 });
+  it.skipIf(lacks('redis-server'))(
+    'fails no job while its store is away, and cleans up afterwards',
+    { tags: 'long' },
+    async () => {
+      const redis = await startBroker['redis-server']();
+      onTestFinished(() => redis.stop());
+      const { nodes, queue } = await startQueue(['a'], { store: { kind: 'redis', url: redis.url } });
+      const text = 'x'.repeat(100_000);
+      const [done, removed] = await Promise.all([queue.add('twice', text), queue.add('twice', text)]);
+      await Promise.all([done.result(), removed.result()]);
+      await queue.pause();
+      const waiting = await queue.add('twice', text, { attempts: 1, crashes: 1 });
 
-    await redis.kill();
-    await queue.resume();
-    await queue.remove(removed.id);
-    const meanwhile = await queue.add('twice', text);
-    await expect(done.result()).rejects.toMatchObject({ code: 'storage' });
-    expect(await meanwhile.result()).toHaveLength(200_000);
-    await until('the node has warned', () => nodes[0]?.errors.includes('its store fails'));
+      await redis.kill();
+      await queue.resume();
+      await queue.remove(removed.id);
+      const meanwhile = await queue.add('twice', text);
+      await expect(done.result()).rejects.toMatchObject({ code: 'storage' });
+      expect(await meanwhile.result()).toHaveLength(200_000);
+      await until('the node has warned', () => nodes[0]?.errors.includes('its store fails'));
 
-    await until('the job whose arguments are away waits', async () => (await queue.stats()).delayed === 1);
-    await redis.revive();
-    expect(await waiting.result()).toHaveLength(200_000);
-    expect(await done.result()).toHaveLength(200_000);
-    for (const { id } of [done, waiting, meanwhile]) await queue.remove(id);
-    await until('the store is empty', async () => (await command<number>(redis, 'DBSIZE')) === 0);
-  });
+      await until('the job whose arguments are away waits', async () => (await queue.stats()).delayed === 1);
+      await redis.revive();
+      expect(await waiting.result()).toHaveLength(200_000);
+      expect(await done.result()).toHaveLength(200_000);
+      for (const { id } of [done, waiting, meanwhile]) await queue.remove(id);
+      await until('the store is empty', async () => (await command<number>(redis, 'DBSIZE')) === 0);
+    },
+  );
 
   for (const [name, server] of [
     ['Redis', 'redis-server'],
@@ -202,6 +206,7 @@ describe('A queue', () => {
   ] as const)
     it.skipIf(lacks(server))(
       `in ${name} goes on by itself after a restart of that, and after the loss of its node`,
+      { tags: 'long' },
       async () => {
         const broker = await startBroker[server]();
         onTestFinished(() => broker.stop());

@@ -46,27 +46,31 @@ function subscribeAt(cluster: Cluster): Promise<AsyncIterator<unknown>> {
 }
 
 describe.skipIf(lacksPostgres())('The relay between copies', { timeout: 180_000 }, () => {
-  it('ends each call whose letter or answer the database has lost in silence, and lets no subscriber skip a line', async () => {
-    const { owner, other, loseNext, wasLost } = await copies();
-    const [near, far] = [owner.actor('room', 'lobby'), other.actor('room', 'lobby')];
+  it(
+    'ends each call whose letter or answer the database has lost in silence, and lets no subscriber skip a line',
+    { tags: 'long' },
+    async () => {
+      const { owner, other, loseNext, wasLost } = await copies();
+      const [near, far] = [owner.actor('room', 'lobby'), other.actor('room', 'lobby')];
 
-    // The owner has read no such letter, so it is safe to send it again.
-    await loseNext('"say":"message"');
-    expect([await far.call('say', 'once'), await wasLost()]).toEqual([3, true]);
+      // The owner has read no such letter, so it is safe to send it again.
+      await loseNext('"say":"message"');
+      expect([await far.call('say', 'once'), await wasLost()]).toEqual([3, true]);
 
-    await loseNext('"say":"reply"');
-    await expect(far.call('say', 'in doubt')).rejects.toMatchObject({ code: 'executor_lost', detail: 'copy' });
-    expect(await far.call('say', 'next')).toBe(5);
+      await loseNext('"say":"reply"');
+      await expect(far.call('say', 'in doubt')).rejects.toMatchObject({ code: 'executor_lost', detail: 'copy' });
+      expect(await far.call('say', 'next')).toBe(5);
 
-    await loseNext('"is":"call".*"job":"mails.(?!work)');
-    await other.queue('mails').add('send', undefined, { delay: 600_000 });
-    expect([(await other.queue('mails').stats()).delayed, await wasLost()]).toEqual([1, true]);
+      await loseNext('"is":"call".*"job":"mails.(?!work)');
+      await other.queue('mails').add('send', undefined, { delay: 600_000 });
+      expect([(await other.queue('mails').stats()).delayed, await wasLost()]).toEqual([1, true]);
 
-    const lines = await subscribeAt(other);
-    await loseNext('"say":"rows"');
-    await near.call('say', 'the last line');
-    expect([(await lines.next()).value, await wasLost()]).toEqual([{ message: 'the last line' }, true]);
-  });
+      const lines = await subscribeAt(other);
+      await loseNext('"say":"rows"');
+      await near.call('say', 'the last line');
+      expect([(await lines.next()).value, await wasLost()]).toEqual([{ message: 'the last line' }, true]);
+    },
+  );
 
   it('carries a publication once to a copy with 500 subscribers', async () => {
     const { database, owner, other } = await copies();

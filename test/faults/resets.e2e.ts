@@ -56,30 +56,34 @@ describe('A link that is reset in mid-frame', () => {
     await cluster.close();
   });
 
-  it('again and again at any byte of either direction, under calls and streams, loses and doubles nothing', async () => {
-    const cluster = await lab.cluster([proxy.address]);
-    const random = numbers(300_000);
-    let cuts = 0;
-    proxy.greet = (each) => {
-      if (cuts >= 40) return;
-      cuts += 1;
-      each.cutAfter(
-        cuts % 3 === 0 ? 'up' : 'down',
-        cuts % 3 === 0 ? 1_500 + (random.next().value % 2_000) : 2_000 + random.next().value,
-      );
-    };
-    lastWire(proxy).cutAfter('down', random.next().value);
-    const reads = Array.from({ length: 3 }, () => readAll(cluster, 60_000, () => undefined));
-    let sum = 0;
-    for (let a = 0; a < 500; a += 1) sum += Number(await cluster.call('add', { a, b: 1 }));
-    await Promise.all(reads);
-    expect(sum).toBe((499 * 500) / 2 + 500);
-    const { opened, resumed } = sessionsOf(node, cluster);
-    tell('resets at random bytes', { cuts, resumed });
-    expect(opened).toBe(1);
-    expect(resumed).toBeGreaterThan(10);
-    await cluster.close();
-  });
+  it(
+    'again and again at any byte of either direction, under calls and streams, loses and doubles nothing',
+    { tags: 'long' },
+    async () => {
+      const cluster = await lab.cluster([proxy.address]);
+      const random = numbers(300_000);
+      let cuts = 0;
+      proxy.greet = (each) => {
+        if (cuts >= 40) return;
+        cuts += 1;
+        each.cutAfter(
+          cuts % 3 === 0 ? 'up' : 'down',
+          cuts % 3 === 0 ? 1_500 + (random.next().value % 2_000) : 2_000 + random.next().value,
+        );
+      };
+      lastWire(proxy).cutAfter('down', random.next().value);
+      const reads = Array.from({ length: 3 }, () => readAll(cluster, 60_000, () => undefined));
+      let sum = 0;
+      for (let a = 0; a < 500; a += 1) sum += Number(await cluster.call('add', { a, b: 1 }));
+      await Promise.all(reads);
+      expect(sum).toBe((499 * 500) / 2 + 500);
+      const { opened, resumed } = sessionsOf(node, cluster);
+      tell('resets at random bytes', { cuts, resumed });
+      expect(opened).toBe(1);
+      expect(resumed).toBeGreaterThan(10);
+      await cluster.close();
+    },
+  );
 
   it('together with the link of the guardian ends nothing', async () => {
     const cluster = await lab.cluster([proxy.address]);

@@ -55,6 +55,7 @@ it.each([
   ['Steady', 2, 60],
 ])(
   '%s jobs that come together end as they do one by one, over a long life with crashes, leftovers and cancels',
+  { tags: 'long' },
   async (_, ms, round) => {
     const [plain, fast] = [await life(1, ms, round), await life(48, ms, round)];
     expect(new Set(plain.outcomes)).toEqual(

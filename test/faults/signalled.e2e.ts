@@ -91,7 +91,7 @@ describe.each(Object.entries(endings))('After %s', (name, ending) => {
     expect(await counts([command, ...options, '--data-dir', join(data, 'a')], ending)).toEqual([1, 2]);
   });
 
-  it('muster dev has stored its last snapshots', async () => {
+  it('muster dev has stored its last snapshots', { tags: 'long' }, async () => {
     const dev = [join(root, 'lib/cli/bin/muster.js'), 'dev', jobs, '--count', '1'];
     expect(await counts([...dev, '--port', String(await freePort()), '--data', data], ending)).toEqual([1, 2]);
   });
@@ -100,7 +100,7 @@ describe.each(Object.entries(endings))('After %s', (name, ending) => {
 describe('A local cluster whose jobs module exits on signals', () => {
   const options = { jobs, nodes: 1, spares: 0, inline: true };
 
-  it('keeps its last snapshots when it is closed, and when SIGUSR2 ends its service', async () => {
+  it('keeps its last snapshots when it is closed, and when SIGUSR2 ends its service', { tags: 'long' }, async () => {
     const script = join(root, 'test/fixtures/cluster/counting.mjs');
     const counted = [];
     for (const how of ['close', 'stay', 'close']) {

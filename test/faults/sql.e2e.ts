@@ -224,7 +224,7 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
       });
 
       if (kind === 'postgres')
-        it('take turns if a merge needs more connections than the server has', async () => {
+        it('take turns if a merge needs more connections than the server has', { tags: 'long' }, async () => {
           const text = `${numbers(40)} SELECT i, id, repeat('x', 8000) AS filler FROM items, n`;
           const expected = await plain(`SELECT i, id FROM (${text}) AS wide ORDER BY i, id`);
           const found: Row[] = [];
@@ -244,7 +244,7 @@ for (const [kind, { db, caseless, counted, failsLate }] of chosen)
           } finally {
             await Promise.all(others.map((other) => other.end()));
           }
-        }, 120_000);
+        });
 
       if (kind === 'postgres')
         it('bind any text and bytes, also in arrays', async () => {

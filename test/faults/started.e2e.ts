@@ -97,32 +97,40 @@ describe('A service on Cluster.start', slow, () => {
       7,
       1,
     ],
-  ] as const)('counts no crash of a queued job at a signal with %s', async (_, listen, signal, ending, count) => {
-    const project = new Project(counting);
-    const first = project.start(listen + busy);
-    const [id] = await Promise.all(['id', 'queued', 'spins'].map((file) => project.read(file)));
-    first.signal(signal);
-    const ended = await first.ended;
-    const errors = ending === 7 ? expect.stringMatching(/^muster: actors lose their changes.*\n$/) : '';
-    expect([ended.signal ?? ended.code, first.output, first.errors]).toEqual([ending, '', errors]);
-    await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
-    project.write('go');
-    const { output } = await project.run(`
+  ] as const)(
+    'counts no crash of a queued job at a signal with %s',
+    { tags: 'long' },
+    async (_, listen, signal, ending, count) => {
+      const project = new Project(counting);
+      const first = project.start(listen + busy);
+      const [id] = await Promise.all(['id', 'queued', 'spins'].map((file) => project.read(file)));
+      first.signal(signal);
+      const ended = await first.ended;
+      const errors = ending === 7 ? expect.stringMatching(/^muster: actors lose their changes.*\n$/) : '';
+      expect([ended.signal ?? ended.code, first.output, first.errors]).toEqual([ending, '', errors]);
+      await until('nothing is left', () => project.processes.length + project.temporaryFiles.length === 0);
+      project.write('go');
+      const { output } = await project.run(`
       await cluster.queue('work').result('${id}');
       const { attempts } = await cluster.queue('work').get('${id}');
       console.log(...attempts.map(({ outcome }) => outcome), await cluster.actor('counter', 'a').call('add'));`);
-    expect(output).toBe(`interrupted completed ${count}\n`);
-  });
+      expect(output).toBe(`interrupted completed ${count}\n`);
+    },
+  );
 
-  it('stores the snapshots of all its clusters at a signal that arrives twice, as under npm', async () => {
-    const project = new Project(counting);
-    const code = `
+  it(
+    'stores the snapshots of all its clusters at a signal that arrives twice, as under npm',
+    { tags: 'long' },
+    async () => {
+      const project = new Project(counting);
+      const code = `
       const other = await Cluster.start(new URL('jobs.js', import.meta.url), { dataDir: 'other' });
       console.log(...(await Promise.all([cluster, other].map((each) => each.actor('counter', 'a').call('add')))));
       cluster.keepAlive();
       for (const _ of [1, 2]) process.emit('SIGINT', 'SIGINT');`;
-    expect([(await project.run(code)).output, (await project.run(code)).output]).toEqual(['1 1\n', '2 2\n']);
-  });
+      expect([(await project.run(code)).output, (await project.run(code)).output]).toEqual(['1 1\n', '2 2\n']);
+    },
+  );
 
   it('loses its jobs when it hangs, and runs new ones if it wakes', async () => {
     const project = new Project(jobs);
@@ -157,6 +165,7 @@ describe('A service on Cluster.start', slow, () => {
 
   it.skipIf(lacksPostgres())(
     'loses only its queued jobs and actors while it is blocked, when another copy takes over',
+    { tags: 'long' },
     async () => {
       const options = { database: await newDatabase(await lazyServer()), constants };
       const project = new Project(stateful);
@@ -220,7 +229,7 @@ describe('A service on Cluster.start', slow, () => {
         expect(service.output).toBe('1 2\n');
       });
 
-      it('keeps it while the database does not answer', async () => {
+      it('keeps it while the database does not answer', { tags: 'long' }, async () => {
         const { database, project, service, suspended } = await adding('');
         const release = await holding({ url: database }, 'lock muster.records');
         await suspended();
@@ -239,7 +248,7 @@ describe('A service on Cluster.start', slow, () => {
     },
   );
 
-  it('passes muster chaos, which touches neither its database nor its folder', async () => {
+  it('passes muster chaos, which touches neither its database nor its folder', { tags: 'long' }, async () => {
     const project = new Project(stateful);
     const port = await freePort();
     const service = project.service(

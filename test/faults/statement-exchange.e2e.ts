@@ -43,7 +43,7 @@ describe('An exchange among three nodes', () => {
   beforeAll(() => shop.open('duckdb'), 120_000);
   afterAll(() => shop.close());
 
-  it('gives the rows of one DuckDB for random statements', { timeout: 3_600_000 }, async () => {
+  it('gives the rows of one DuckDB for random statements', { tags: 'long', timeout: 3_600_000 }, async () => {
     let exchanges = 0;
     const explain = (plan: Plan): void => {
       exchanges += plan.exchanges?.length ?? 0;
@@ -266,17 +266,21 @@ describe('An exchange among three nodes', () => {
       await until('the parts are gone', () => shop.leftovers().length === 0);
     });
 
-    it('answers if a node with parts is killed, and so do random statements', { timeout: 3_600_000 }, async () => {
-      const others = (async () => {
-        for await (const statement of shop.statements(rounds(20, 5), 7)) await expectSame(shop, statement, always);
-      })();
-      let isKilled = false;
-      const onProgress = ({ done, total }: { done: number; total: number }): void => {
-        if (done === total && !isKilled) shop.nodes[0]?.signal('SIGKILL');
-        isKilled ||= done === total;
-      };
-      await Promise.all([others, expectSame(shop, { text: join }, { ...onPair, maxBytes: 4e6, onProgress })]);
-    });
+    it(
+      'answers if a node with parts is killed, and so do random statements',
+      { tags: 'long', timeout: 3_600_000 },
+      async () => {
+        const others = (async () => {
+          for await (const statement of shop.statements(rounds(20, 5), 7)) await expectSame(shop, statement, always);
+        })();
+        let isKilled = false;
+        const onProgress = ({ done, total }: { done: number; total: number }): void => {
+          if (done === total && !isKilled) shop.nodes[0]?.signal('SIGKILL');
+          isKilled ||= done === total;
+        };
+        await Promise.all([others, expectSame(shop, { text: join }, { ...onPair, maxBytes: 4e6, onProgress })]);
+      },
+    );
   });
 });
 
@@ -292,7 +296,7 @@ describe('A statement on nodes that cannot reach each other', () => {
     await shop.close();
   });
 
-  it('gets its rows through the service', async () => {
+  it('gets its rows through the service', { tags: 'long' }, async () => {
     await fill(shop, large);
     await expectSame(shop, { text: join }, onPair);
     await expect(shop.rows(join, { ...onPair, maxBytes: 3.5e6 })).rejects.toThrow(/would gather more/);

@@ -216,19 +216,23 @@ describe('A statement on one of three nodes', () => {
     expect(await planOf('large')).toMatchObject({ way: 'shards', reason: 'other nodes can share the work' });
   });
 
-  it('makes a job for each processor, and asks another replica for a shard that one lacks', async () => {
-    const ids = Array.from({ length: 2 * availableParallelism() + 6 }, (_, at) => 100 + at);
-    const cluster = await site.load([...shardsOn(ids, 'n1', 'n2'), ...shardsOn([0], 'n3')]);
-    const all = [0, ...ids].map((n) => ({ n }));
-    const { rows, jobs: begun } = await site.ask(cluster, 'FROM sales');
-    expect(rows).toEqual(all);
-    expect(begun.filter((line) => line.startsWith('fragments'))).toHaveLength(2 * availableParallelism() + 1);
-    // No node has all shards of a job any more.
-    for (const [at, id] of ids.entries()) rmSync(site.fileOf(at < ids.length / 2 ? 'n1' : 'n2', id));
-    expect((await site.ask(cluster, 'FROM sales')).rows).toEqual(all);
-  });
+  it(
+    'makes a job for each processor, and asks another replica for a shard that one lacks',
+    { tags: 'long' },
+    async () => {
+      const ids = Array.from({ length: 2 * availableParallelism() + 6 }, (_, at) => 100 + at);
+      const cluster = await site.load([...shardsOn(ids, 'n1', 'n2'), ...shardsOn([0], 'n3')]);
+      const all = [0, ...ids].map((n) => ({ n }));
+      const { rows, jobs: begun } = await site.ask(cluster, 'FROM sales');
+      expect(rows).toEqual(all);
+      expect(begun.filter((line) => line.startsWith('fragments'))).toHaveLength(2 * availableParallelism() + 1);
+      // No node has all shards of a job any more.
+      for (const [at, id] of ids.entries()) rmSync(site.fileOf(at < ids.length / 2 ? 'n1' : 'n2', id));
+      expect((await site.ask(cluster, 'FROM sales')).rows).toEqual(all);
+    },
+  );
 
-  it('continues on another node if the one with all shards is killed', async () => {
+  it('continues on another node if the one with all shards is killed', { tags: 'long' }, async () => {
     const cluster = await site.load(shardsOn([5, 6], 'n1', 'n2'));
     const rows = query(
       cluster,
@@ -250,25 +254,29 @@ describe('A statement on a cluster that changes', () => {
   beforeAll(() => site.open(['n1', 'n2']), 120_000);
   afterAll(() => site.lab.close());
 
-  it('holds up no move, and reads no replica that has moved away, even with an outdated map', async () => {
-    const ids = Array.from({ length: availableParallelism() + 1 }, (_, id) => id);
-    const [moved = 0] = ids.slice(-1);
-    const shards = shardsOn(ids, 'n1');
-    const mover = await site.load(shards);
-    const outdated = await site.connect(shards);
-    const waiting = query(outdated, sql`SELECT n, i FROM sales, range(1e9::BIGINT) AS r(i)`);
-    await waiting.next();
-    const map = { version: 2, shards: shards.with(moved, { id: moved, nodes: ['n2'] }) };
-    await mover.moveShards(
-      { from: { version: 1, shards }, map, moves: [] },
-      { export: 'exportShard', import: 'importShard', drop: 'dropShard' },
-    );
-    await waiting.return();
-    // As it is until the move has dropped it.
-    await inDuckDb(site.fileOf('n1', 'old'), `CREATE TABLE sales AS SELECT ${moved} AS n`);
-    renameSync(site.fileOf('n1', 'old'), site.fileOf('n1', moved));
-    await mover.call('write', 'UPDATE sales SET n = 1000', { shard: moved });
-    const { rows, plan } = await site.ask(outdated, 'SELECT max(n) AS n FROM sales');
-    expect([rows, plan?.reason]).toEqual([[{ n: 1_000 }], `shard ${moved} has moved`]);
-  });
+  it(
+    'holds up no move, and reads no replica that has moved away, even with an outdated map',
+    { tags: 'long' },
+    async () => {
+      const ids = Array.from({ length: availableParallelism() + 1 }, (_, id) => id);
+      const [moved = 0] = ids.slice(-1);
+      const shards = shardsOn(ids, 'n1');
+      const mover = await site.load(shards);
+      const outdated = await site.connect(shards);
+      const waiting = query(outdated, sql`SELECT n, i FROM sales, range(1e9::BIGINT) AS r(i)`);
+      await waiting.next();
+      const map = { version: 2, shards: shards.with(moved, { id: moved, nodes: ['n2'] }) };
+      await mover.moveShards(
+        { from: { version: 1, shards }, map, moves: [] },
+        { export: 'exportShard', import: 'importShard', drop: 'dropShard' },
+      );
+      await waiting.return();
+      // As it is until the move has dropped it.
+      await inDuckDb(site.fileOf('n1', 'old'), `CREATE TABLE sales AS SELECT ${moved} AS n`);
+      renameSync(site.fileOf('n1', 'old'), site.fileOf('n1', moved));
+      await mover.call('write', 'UPDATE sales SET n = 1000', { shard: moved });
+      const { rows, plan } = await site.ask(outdated, 'SELECT max(n) AS n FROM sales');
+      expect([rows, plan?.reason]).toEqual([[{ n: 1_000 }], `shard ${moved} has moved`]);
+    },
+  );
 });

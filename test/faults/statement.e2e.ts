@@ -66,7 +66,7 @@ describe('A statement over shards in DuckDB', () => {
     { timeout: 3_600_000 },
     async () => {
       let round = 0;
-      for await (const statement of shop.statements(rounds(100, 25), 1)) {
+      for await (const statement of shop.statements(rounds(100, 12), 1)) {
         await expectSame(shop, statement);
         await expectSame(shop, statement, onShards);
         await expectSame(shop, statement, { without: [[...rewrites, 'all'][round++ % 6] ?? ''] });
@@ -196,6 +196,7 @@ describe('A statement over shards in DuckDB', () => {
 
   it.each([{}, onShards])(
     'unifies columns that differ, follows changes, and asks all shards if the keys do not follow the ring: %j',
+    { tags: 'long' },
     async (way) => {
       await shop.write(
         (at) =>
@@ -216,7 +217,7 @@ describe('A statement over shards in DuckDB', () => {
     },
   );
 
-  it('uses a shard column that follows any rule, but none whose rows are astray', async () => {
+  it('uses a shard column that follows any rule, but none whose rows are astray', { tags: 'long' }, async () => {
     const keys = Array.from({ length: 4_000 }, (_, k) => k);
     const fill = (shardsOf: (k: number) => number[]) =>
       shop.write(
@@ -339,7 +340,7 @@ describe('A statement over shards in DuckDB', () => {
     expect(await query(shop.cluster, statement, { tables: 'inLima' }).toArray()).toEqual([{ hour: 7n, n: 8n }]);
   });
 
-  it('answers a burst of more statements than a node has places for waiting jobs', async () => {
+  it('answers a burst of more statements than a node has places for waiting jobs', { tags: 'long' }, async () => {
     const all = await Promise.all(
       Array.from({ length: 70 }, (_, at) => shop.rows('SELECT count(*) AS n FROM w', at % 2 ? onShards : {})),
     );
@@ -435,44 +436,50 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
     for await (const statement of shop.statements(rounds(30, 6), 5)) await expectSame(shop, statement);
   });
 
-  it('lets PostgreSQL filter, keeps numbers exact, and has the time zone of the database', async () => {
-    const rows = `INSERT INTO timed VALUES (1, '2024-01-31 20:00Z', '2024-01-31 20:00', true, false, 12345678901234567.89, 1000.5, 10, 0.1),
+  it(
+    'lets PostgreSQL filter, keeps numbers exact, and has the time zone of the database',
+    { tags: 'long' },
+    async () => {
+      const rows = `INSERT INTO timed VALUES (1, '2024-01-31 20:00Z', '2024-01-31 20:00', true, false, 12345678901234567.89, 1000.5, 10, 0.1),
       (3, '2025-01-01', '2025-01-01', false, true, 'NaN', 9, 9, 2)`;
-    await shop.write(
-      (at) =>
-        `CREATE TABLE timed (k int, made timestamptz, stamp timestamp, paid bool, late bool, price numeric, cash money, id oid, share float8); ${at ? '' : rows}`,
-    );
-    const made = new Date('2024-01-31T20:00Z');
-    await expectFiltersInDatabase(shop, [
-      ['made = $1', made],
-      ['stamp = $1', made],
-      ['share = $1', 0.1],
-    ]);
-    expect(await shop.rows('SELECT price FROM timed WHERE k = 1')).toEqual([{ price: '12345678901234567.890000000' }]);
-    expect(await shop.rows('SELECT max(cash) AS cash, max(id) AS id FROM timed')).toEqual([
-      { cash: '1000.500000000', id: 10 },
-    ]);
-    const day = {
-      text: "SELECT made::DATE AS day FROM timed WHERE made = $1 AND made >= '2024-02-01'",
-      values: [made],
-    };
-    expect(await shop.ask(day, { tables: 'inTokyo' }).toArray()).toEqual([{ day: '2024-02-01' }]);
-    for (const [condition, value] of [
-      ['made IN $1', [made]],
-      ['made = ANY($1)', [made]],
-      ['made - INTERVAL 1 HOUR = $1 - INTERVAL 1 HOUR', made],
-    ] as const) {
-      const statement = { text: `SELECT k FROM timed WHERE ${condition}`, values: [value] };
-      expect(await shop.ask(statement, { tables: 'inTokyo' }).toArray()).toEqual([{ k: 1 }]);
-    }
-    await shop.write(() => 'UPDATE timed SET k = 5, price = 1 / 3.0 WHERE k = 3');
-    expect(await shop.rows('SELECT price FROM timed WHERE k = 5')).toEqual([{ price: '0.33333333333333333333' }]);
-    expect(await shop.rows('SELECT sum(price) AS price FROM timed')).toEqual([
-      { price: '12345678901234568.22333333333333333333' },
-    ]);
-    await shop.write(() => 'UPDATE timed SET price = 1e-40 WHERE k = 5');
-    await expect(shop.rows('SELECT sum(price + 1) FROM timed')).rejects.toThrow('"price" of "timed"');
-  });
+      await shop.write(
+        (at) =>
+          `CREATE TABLE timed (k int, made timestamptz, stamp timestamp, paid bool, late bool, price numeric, cash money, id oid, share float8); ${at ? '' : rows}`,
+      );
+      const made = new Date('2024-01-31T20:00Z');
+      await expectFiltersInDatabase(shop, [
+        ['made = $1', made],
+        ['stamp = $1', made],
+        ['share = $1', 0.1],
+      ]);
+      expect(await shop.rows('SELECT price FROM timed WHERE k = 1')).toEqual([
+        { price: '12345678901234567.890000000' },
+      ]);
+      expect(await shop.rows('SELECT max(cash) AS cash, max(id) AS id FROM timed')).toEqual([
+        { cash: '1000.500000000', id: 10 },
+      ]);
+      const day = {
+        text: "SELECT made::DATE AS day FROM timed WHERE made = $1 AND made >= '2024-02-01'",
+        values: [made],
+      };
+      expect(await shop.ask(day, { tables: 'inTokyo' }).toArray()).toEqual([{ day: '2024-02-01' }]);
+      for (const [condition, value] of [
+        ['made IN $1', [made]],
+        ['made = ANY($1)', [made]],
+        ['made - INTERVAL 1 HOUR = $1 - INTERVAL 1 HOUR', made],
+      ] as const) {
+        const statement = { text: `SELECT k FROM timed WHERE ${condition}`, values: [value] };
+        expect(await shop.ask(statement, { tables: 'inTokyo' }).toArray()).toEqual([{ k: 1 }]);
+      }
+      await shop.write(() => 'UPDATE timed SET k = 5, price = 1 / 3.0 WHERE k = 3');
+      expect(await shop.rows('SELECT price FROM timed WHERE k = 5')).toEqual([{ price: '0.33333333333333333333' }]);
+      expect(await shop.rows('SELECT sum(price) AS price FROM timed')).toEqual([
+        { price: '12345678901234568.22333333333333333333' },
+      ]);
+      await shop.write(() => 'UPDATE timed SET price = 1e-40 WHERE k = 5');
+      await expect(shop.rows('SELECT sum(price + 1) FROM timed')).rejects.toThrow('"price" of "timed"');
+    },
+  );
 
   it.skipIf(lacksIcu())('reads its types as those of DuckDB', async () => {
     const table = `CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false); CREATE TYPE mood AS ENUM ('sad', 'glad');

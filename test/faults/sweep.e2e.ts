@@ -87,7 +87,7 @@ describe('muster chaos', slow, () => {
   });
 
   // These mostly wait, since a sweep is patient before it fails.
-  it.concurrent('catches a second charge, and blames no later trial for it', async () => {
+  it.concurrent('catches a second charge, and blames no later trial for it', { tags: 'long' }, async () => {
     // With one node, the retries could run out before it is back.
     const { errors, reports } = await sweep('before-last-ack/kill-node@charge,sigterm', {
       FLAW: 'charges-twice',
@@ -97,7 +97,7 @@ describe('muster chaos', slow, () => {
     expect(reports[1]).toMatch(/name="sweep"[^>]*><failure/);
   });
 
-  it.concurrent('catches a background job whose repetition does its work twice', async () => {
+  it.concurrent('catches a background job whose repetition does its work twice', { tags: 'long' }, async () => {
     const { errors } = await sweep('@mail', { FLAW: 'mails-twice' }, '--jobs', 'mails.mjs', awaitedLease);
     expect(errors).toMatch(/kill-node@mail: .*The job was mail on n1.*\n +charged twice: \w+-/s);
   });
@@ -123,19 +123,23 @@ describe('muster chaos', slow, () => {
     expect(code).toBe(1);
   });
 
-  it('catches a build that arms its guardian after the casts, between them and not later', async () => {
-    plant({
-      '\tprepare(address, addresses) {': 'prepare(address, addresses) { return;',
-      '\tasync guard(':
-        'async guard(...node) { (globalThis.unarmed ??= []).push(() => this.arm(...node)); } async arm(',
-      // An earlier answer, such as `stream-init`, could overtake the second cast.
-      '\t#pass(message) {':
-        '#pass(message) { if (message.type === "reply") for (const arm of globalThis.unarmed.splice(0)) arm();',
-    });
-    const { output, errors } = await sweep('mid-stream/kill,between-casts/kill', { NODES: '2' }, awaitedLease);
-    expect(output).toMatch(/mid-stream\/kill +passed.*between-casts\/kill +failed/s);
-    expect(errors).toMatch(/The guardian did not clean up node n\d/);
-  });
+  it(
+    'catches a build that arms its guardian after the casts, between them and not later',
+    { tags: 'long' },
+    async () => {
+      plant({
+        '\tprepare(address, addresses) {': 'prepare(address, addresses) { return;',
+        '\tasync guard(':
+          'async guard(...node) { (globalThis.unarmed ??= []).push(() => this.arm(...node)); } async arm(',
+        // An earlier answer, such as `stream-init`, could overtake the second cast.
+        '\t#pass(message) {':
+          '#pass(message) { if (message.type === "reply") for (const arm of globalThis.unarmed.splice(0)) arm();',
+      });
+      const { output, errors } = await sweep('mid-stream/kill,between-casts/kill', { NODES: '2' }, awaitedLease);
+      expect(output).toMatch(/mid-stream\/kill +passed.*between-casts\/kill +failed/s);
+      expect(errors).toMatch(/The guardian did not clean up node n\d/);
+    },
+  );
 
   it('does not pass a load that starts no job', async () => {
     const { code, errors } = await sweep('no-fault', {}, '--load', 'true');

@@ -95,7 +95,7 @@ describe('The verdict of a chaos lab', { timeout: 180_000 }, () => {
 
 it(
   'A chaos lab spares a background job, and the compiler of TypeScript with its cache',
-  { timeout: 180_000 },
+  { tags: 'long', timeout: 180_000 },
   async () => {
     const dir = testFolder('muster-verdicts-');
     mkdirSync(join(dir, 'node_modules'));

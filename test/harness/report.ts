@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative, resolve } from 'node:path';
 import type { UserConsoleLog } from 'vitest';
-import type { Reporter, TestModule, Vitest } from 'vitest/node';
+import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 import { root } from './root.ts';
 import { skips, whyNotHere } from './skips.ts';
 
@@ -57,11 +57,15 @@ function forgivenTests(module: TestModule): string[] {
 
 const indented = (lines: readonly string[]): string => lines.map((line) => `  ${line}\n`).join('');
 
+const isLeftToLongTier = ({ tags, project }: TestCase): boolean =>
+  project.config.tags.some(({ name, skip }) => skip && tags.includes(name));
+
 /** A line about the file, if it has skipped tests that are not listed. */
 function unlistedSkips(module: TestModule): string[] {
   const file = relative(root, module.moduleId);
   const tests = [...module.children.allTests('skipped')].filter(
     (test) =>
+      !isLeftToLongTier(test) &&
       !skips.some((skip) => skip.file === file && test.fullName.includes(skip.test)) &&
       whyNotHere(file, test.fullName) === undefined,
   );

@@ -1,3 +1,3 @@
 import { testStoredData } from '../harness/stored/parts.ts';
 
-testStoredData('inner');
+testStoredData('earlier');

@@ -18,7 +18,7 @@ it.each([
   }
 });
 
-it('muster-differ runs a program on processes of its own, and ends with them', async () => {
+it('muster-differ runs a program on processes of its own, and ends with them', { tags: 'long' }, async () => {
   const command = fileURLToPath(new URL('../../lib/testkit/bin/muster-differ.js', import.meta.url));
   // A command that does not end is killed, which rejects.
   const { stdout } = await promisify(execFile)(process.execPath, [command, '--seeds', '1'], { timeout: 90_000 });

@@ -21,7 +21,7 @@ async function sim(...args: string[]): Promise<{ code: number; out: string }> {
   }
 }
 
-const seeds = rounds(80, 50);
+const seeds = rounds(80, 20);
 
 // It only computes, and a busy machine may give it a tenth of a processor.
 describe('The simulation', { timeout: seeds * 24_000 }, () => {
@@ -35,7 +35,7 @@ describe('The simulation', { timeout: seeds * 24_000 }, () => {
     expect(seeds < 400 ? [] : (out.match(/^.*not run.*$/gm) ?? [])).toEqual([]);
   });
 
-  it('replays a seed with some of its faults, by the line that it prints', async () => {
+  it('replays a seed with some of its faults, by the line that it prints', { tags: 'long' }, async () => {
     const failed = await sim('--seeds', '2', '--mode', 'safety', '--bug', 'window-off-by-one-row');
     expect(failed.code).toBe(1);
     const line = /npm run sim -- (--seed .*--keep .*)/.exec(failed.out)?.[1] ?? '';

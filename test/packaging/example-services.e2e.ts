@@ -68,35 +68,39 @@ describe('The example log-search', () => {
 });
 
 describe('The example uploads', () => {
-  it('archives an accepted upload, although its attempts fail and the service is killed', async () => {
-    expect(compile('uploads')).toBe('');
-    const folder = join(copies, 'uploads');
-    writeFileSync(join(folder, 'OFFLINE'), '');
-    const first = await service('uploads');
-    const { id } = JSON.parse(await first.ask('/uploads?customer=ada', 'POST', 'a letter')) as { id: string };
-    const hasFailed = async (): Promise<boolean> => /"delayed".*offline/.test(await first.ask(`/uploads/${id}`));
-    await until('an attempt has failed', hasFailed, 60_000);
-    first.program.signal('SIGKILL');
-    await first.program.ended;
+  it(
+    'archives an accepted upload, although its attempts fail and the service is killed',
+    { tags: 'long' },
+    async () => {
+      expect(compile('uploads')).toBe('');
+      const folder = join(copies, 'uploads');
+      writeFileSync(join(folder, 'OFFLINE'), '');
+      const first = await service('uploads');
+      const { id } = JSON.parse(await first.ask('/uploads?customer=ada', 'POST', 'a letter')) as { id: string };
+      const hasFailed = async (): Promise<boolean> => /"delayed".*offline/.test(await first.ask(`/uploads/${id}`));
+      await until('an attempt has failed', hasFailed, 60_000);
+      first.program.signal('SIGKILL');
+      await first.program.ended;
 
-    const { ask, program } = await service('uploads');
-    const following = ask(`/uploads/${id}/progress`);
-    rmSync(join(folder, 'OFFLINE'));
-    expect(await following).toMatch(/"running","progress":{"percent":\d+}[^]*"completed".*offline.*\n$/);
-    expect(gunzipSync(readFileSync(join(folder, `archive/${id}.gz`))).toString()).toBe('a letter');
+      const { ask, program } = await service('uploads');
+      const following = ask(`/uploads/${id}/progress`);
+      rmSync(join(folder, 'OFFLINE'));
+      expect(await following).toMatch(/"running","progress":{"percent":\d+}[^]*"completed".*offline.*\n$/);
+      expect(gunzipSync(readFileSync(join(folder, `archive/${id}.gz`))).toString()).toBe('a letter');
 
-    const empty = JSON.parse(await ask('/uploads', 'POST', '')) as { id: string };
-    expect(await ask(`/uploads/${empty.id}/progress`)).toMatch(/"failed","errors":\["The upload is empty."\]}\n$/);
-    expect(await ask('/uploads/nothing/progress')).toContain('never added');
-    expect(JSON.parse(await ask('/uploads'))).toMatchObject({ failed: 1, schedules: [{ name: 'nightly' }] });
-    await end(program, expect.stringMatching(/^{.*The upload is empty.*failed for good"}\n$/));
-  });
+      const empty = JSON.parse(await ask('/uploads', 'POST', '')) as { id: string };
+      expect(await ask(`/uploads/${empty.id}/progress`)).toMatch(/"failed","errors":\["The upload is empty."\]}\n$/);
+      expect(await ask('/uploads/nothing/progress')).toContain('never added');
+      expect(JSON.parse(await ask('/uploads'))).toMatchObject({ failed: 1, schedules: [{ name: 'nightly' }] });
+      await end(program, expect.stringMatching(/^{.*The upload is empty.*failed for good"}\n$/));
+    },
+  );
 });
 
 const isSnapshot = (name: string): boolean => name.endsWith('.snapshot');
 
 describe('The example counter', () => {
-  it('counts, and continues on the other node when its node has died', async () => {
+  it('counts, and continues on the other node when its node has died', { tags: 'long' }, async () => {
     expect(compile('counter')).toBe('');
     const snapshots = join(lab.dir, 'snapshots');
     const args = ['--snapshots', snapshots];

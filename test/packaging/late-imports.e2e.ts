@@ -162,24 +162,31 @@ it('A node replaces an executor that has missed the code for groups while the pa
   );
 });
 
-it('Jobs share their classes with their executor, although another copy of Muster is installed beside them', async () => {
-  const folder = project(
-    'copies',
-    `import { Cluster } from 'muster';
+it(
+  'Jobs share their classes with their executor, although another copy of Muster is installed beside them',
+  { tags: 'long' },
+  async () => {
+    const folder = project(
+      'copies',
+      `import { Cluster } from 'muster';
     const cluster = await Cluster.local({ jobs: new URL('release/jobs.mjs', import.meta.url), nodes: 1, spares: 0 });
     console.log(await cluster.jobs.knowsRefs(), await cluster.jobs.requiresSame());
     await cluster.close();`,
-  );
-  cpSync(join(folder, 'node_modules/muster'), join(folder, 'release/node_modules/muster'), { recursive: true });
-  writeFileSync(join(folder, 'release/jobs.mjs'), jobs);
-  // Node 20 and 22 warn when an ES module is required.
-  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^true true\n/);
-});
+    );
+    cpSync(join(folder, 'node_modules/muster'), join(folder, 'release/node_modules/muster'), { recursive: true });
+    writeFileSync(join(folder, 'release/jobs.mjs'), jobs);
+    // Node 20 and 22 warn when an ES module is required.
+    expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(/^true true\n/);
+  },
+);
 
-it('A node keeps its executors while its packages are away, and after an upgrade its first groups and durable actor work', async () => {
-  const folder = project(
-    'upgraded',
-    `import { Cluster } from 'muster';
+it(
+  'A node keeps its executors while its packages are away, and after an upgrade its first groups and durable actor work',
+  { tags: 'long' },
+  async () => {
+    const folder = project(
+      'upgraded',
+      `import { Cluster } from 'muster';
     const shards = [{ id: 0, nodes: ['n1'] }];
     process.env.NODE_DEBUG = 'muster';
     let said = '';
@@ -198,9 +205,10 @@ it('A node keeps its executors while its packages are away, and after an upgrade
     await look();
     console.log((await cluster.jobs.keys.groups().toArray()).length, await cluster.actor('total', 'a').call('add', 3));
     await cluster.close();`,
-  );
-  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\ntrue\n2 3\n');
-});
+    );
+    expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('true\ntrue\n2 3\n');
+  },
+);
 
 it('A reload mends a job that has imported a package while a part of that was away', async () => {
   const folder = project('half', '');

@@ -1,4 +1,4 @@
 import { testStoredData } from '../harness/stored/parts.ts';
 
-// The releases in between: test/long/released-data.long.ts.
-testStoredData('outer');
+// The earlier releases: test/long/released-data.long.ts.
+testStoredData('last');

@@ -72,24 +72,28 @@ describe.skipIf(lacksRelease(release))('With a real build of 0.2,', () => {
     return { execute, [Symbol.asyncDispose]: () => cluster.close() };
   }
 
-  it('a run with a resource that it has begun continues, repeats nothing, and goes back', async () => {
-    writeFileSync(file, '');
-    const first = await startNode(old, 'run');
-    {
-      await using service = await serviceOf(old, first.address);
-      expect(await service.execute({ pauseBefore: 'c' })).toEqual(['ab', 'ab']);
-      expect(await service.execute({ from: 'b', pauseBefore: 'c' })).toEqual(['ab', 'ab']);
-    }
-    first.signal('SIGKILL');
-    await first.ended;
-    appendFileSync(file, '1');
+  it(
+    'a run with a resource that it has begun continues, repeats nothing, and goes back',
+    { tags: 'long' },
+    async () => {
+      writeFileSync(file, '');
+      const first = await startNode(old, 'run');
+      {
+        await using service = await serviceOf(old, first.address);
+        expect(await service.execute({ pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+        expect(await service.execute({ from: 'b', pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+      }
+      first.signal('SIGKILL');
+      await first.ended;
+      appendFileSync(file, '1');
 
-    await using now = await serviceOf(own, (await startNode(own, 'run')).address);
-    expect(await now.execute({ pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
-    expect(await now.execute({ backTo: 'c' })).toEqual(['ab', 'ab1']);
-    expect(await now.execute({})).toEqual(['abcd', 'ab1cd']);
-    expect(await now.execute({ backTo: 'b' })).toEqual(['a', 'a']);
-  });
+      await using now = await serviceOf(own, (await startNode(own, 'run')).address);
+      expect(await now.execute({ pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
+      expect(await now.execute({ backTo: 'c' })).toEqual(['ab', 'ab1']);
+      expect(await now.execute({})).toEqual(['abcd', 'ab1cd']);
+      expect(await now.execute({ backTo: 'b' })).toEqual(['a', 'a']);
+    },
+  );
 
   const advice = /runs Muster 0\.2\.0, and Muster \S+ works only with 0\.6 and later\. Upgrade all nodes and services/;
   const refusal = { code: 'version_mismatch', message: expect.stringMatching(advice) as string };

@@ -32,9 +32,10 @@ it('Each test file is in a tier', () => {
   expect(tests).toEqual(expect.arrayContaining([...short, ...long]));
 });
 
-it('Each file that asks for rounds is in the long run', () => {
-  const asks = (file: string): boolean => /(?<!function )\brounds\(/.test(readFileSync(join(root, file), 'utf8'));
-  const asking = all.filter((file) => /\.(tsx?|mjs)$/.test(file) && asks(file));
+it('Each file that asks for rounds or has a long test is in the long run', () => {
+  const asks = (file: string): boolean =>
+    /(?<!function )\brounds\(|tags: 'long'/.test(readFileSync(join(root, file), 'utf8'));
+  const asking = all.filter((file) => /\/.*\.(tsx?|mjs)$/.test(file) && asks(file));
   expect(asking.filter((file) => !long.includes(file))).toEqual([]);
   expect(asking).not.toEqual([]);
 });

@@ -45,13 +45,12 @@ const parts: readonly Part[] = [
   { name: 'imports', since: '0.5', holds: 'Imported logs', needs: [], check: asReleased(imports) },
 ];
 
-/** Declares a test for each part of each release: `outer` for the first and the last release that have a part, `inner` for the others. */
-export function testStoredData(which: 'outer' | 'inner'): void {
+/** Declares a test for each part of each release: for the `last` release, or for all `earlier` ones that have the part. */
+export function testStoredData(which: 'last' | 'earlier'): void {
   for (const { name, since, holds, needs, check } of parts) {
     const having = releases.slice(releases.indexOf(since));
-    const inner = having.slice(1, -1);
     const isMissing = needs.some((server) => (server === 'postgres' ? lacksPostgres() : lacks(server)));
-    for (const release of which === 'inner' ? inner : having.filter((one) => !inner.includes(one)))
+    for (const release of which === 'last' ? having.slice(-1) : having.slice(0, -1))
       it.skipIf(isMissing)(`${holds} of ${release} open whole`, async () => {
         // The servers have no replicas, and earlier releases have made their streams with other settings.
         const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
