@@ -27,6 +27,16 @@ it('A new stream is found if its cluster creates it, but never says so', async (
   expect(streams.add).toHaveBeenCalledOnce();
 });
 
+it('A stream that another process creates at the same moment is found, although NATS says that its subjects are taken', async () => {
+  const config = { name: 'one', subjects: ['one'], num_replicas: 3 };
+  const stream = { config, cluster: { leader: 'a' } };
+  const streams = {
+    info: vi.fn<() => Promise<unknown>>().mockRejectedValueOnce({ code: 10_059 }).mockResolvedValue(stream),
+    add: vi.fn<() => Promise<never>>().mockRejectedValue({ code: 10_065 }),
+  };
+  expect(await afterTwoSeconds(streams, config)).toBe(stream);
+});
+
 async function afterTwoSeconds(streams: object, config: object): Promise<unknown> {
   const clock = virtualClock();
   const nats = { clock, timeout: 10_000, isInCluster: true, ask: (use: (api: object) => unknown) => use({ streams }) };

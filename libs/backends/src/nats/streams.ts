@@ -37,8 +37,7 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
   const stream = await leader
     .find()
     .catch((error: unknown) => (isAnswer(error, 'noStream') ? make() : Promise.reject(error)))
-    // Another process has made it meanwhile, with other settings.
-    .catch((error: unknown) => (isAnswer(error, 'nameInUse') ? leader.find() : Promise.reject(error)));
+    .catch((error: unknown) => findMadeMeanwhile(leader, error));
   if (!stream.config.subjects?.includes(subjects[0]) || fits?.(stream.config) === false)
     throw new BackendError('refused', `the stream ${name} exists and ${otherwise}`);
   wanted.padding.fit(stream);
@@ -47,6 +46,12 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
   if (kept >= replicas) return stream;
   const todo = `run "nats stream edit ${name} --replicas ${replicas}" in a cluster, or ask for fewer`;
   throw new BackendError('refused', `"replicas" is ${replicas}, but the stream ${name} has ${kept}: ${todo}`);
+}
+
+/** Another process may have made the stream. If both did so at the same moment, NATS only says that the subjects are taken. */
+async function findMadeMeanwhile(leader: Leader, refusal: unknown): Promise<StreamInfo> {
+  if (!isAnswer(refusal, 'nameInUse', 'subjectsInUse')) throw refusal;
+  return leader.find().catch((error: unknown) => Promise.reject(isAnswer(error, 'noStream') ? refusal : error));
 }
 
 /**
