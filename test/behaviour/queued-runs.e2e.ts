@@ -9,7 +9,9 @@ import { browsedProject, startBrowsed } from '../harness/browsed-service.ts';
 import { patient } from '../harness/lab.ts';
 
 const dataDir = suiteFolder('queued-runs-');
-const soon = { timeout: 20_000 };
+const soon = { timeout: 40_000 };
+/** The timeout of a job whose step must have begun by then. Up to three processes start before that. */
+const timeout = 15_000;
 let cluster: Cluster;
 
 beforeAll(async () => {
@@ -33,7 +35,7 @@ async function begun(name: string, job = 'ingest', options = {}) {
 
 /** A workflow whose job has timed out, and waits for its next attempt. */
 async function interrupted(name: string) {
-  const found = await begun(name, 'ingest', { timeout: 4_000 });
+  const found = await begun(name, 'ingest', { timeout });
   await expect.poll(() => found.queue.get(found.id), soon).toMatchObject({ state: 'delayed' });
   await expect.poll(() => found.run.overview(), soon).toMatchObject({ isHeld: false });
   expect(await found.statuses()).toEqual(['running', 'running']);
@@ -132,7 +134,7 @@ it('Removing delayed jobs cancels their workflows, and no other', async () => {
 });
 
 it('A workflow has nothing to do with a later job that has the id of its own', async () => {
-  const { queue, id, run, statuses } = await begun('monday', 'ingest', { id: 'shop', timeout: 4_000, attempts: 1 });
+  const { queue, id, run, statuses } = await begun('monday', 'ingest', { id: 'shop', timeout, attempts: 1 });
   await expect(queue.result(id)).rejects.toMatchObject({ code: 'failed' });
   await queue.remove(id);
   await begun('tuesday', 'ingest', { id });
