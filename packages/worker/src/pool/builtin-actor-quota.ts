@@ -32,8 +32,13 @@ export class BuiltinActorQuota {
     if (this.#entries.size > uncounted && this.#entries.has(entry)) this.#assign();
   }
 
-  /** Whether this owner may have an executor, beside the other owners that are busy or wait for one. */
+  /**
+   * Whether this owner may have an executor, beside the other owners that are busy or wait for one. The same bound holds for its own
+   * spoiled ones, which stay as long as they have actors that cannot move.
+   */
   admits(owner: string, waiting: readonly PoolRequest[], limits: Limits): boolean {
+    const own = [...this.#entries].filter(({ state }) => state.is === 'shared' && state.incarnation === owner);
+    if (own.filter(({ acceptsJobs }) => !acceptsJobs).length >= maxBusy(limits)) return false;
     const owners = new Set(waiting.filter(({ kind }) => kind === 'builtin').map(({ incarnation }) => incarnation));
     for (const { state, rests } of this.#entries)
       if (state.is === 'shared' && (!rests || state.incarnation === owner)) owners.add(state.incarnation);

@@ -134,6 +134,26 @@ describe('With more built-in actors than may run beside the maximum,', () => {
     expect(b.pool.size).toBe(9);
   });
 
+  it('actors whose processes are spoiled again and again get no further one, until one has ended', async () => {
+    const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
+    const start = async (incarnation: string) => {
+      const acquiring = async () => b.pool.acquire({ kind: 'builtin', incarnation, willOffer: () => false });
+      const [executor] = await Promise.all([acquiring(), b.clock.pass(1_000)]);
+      return executor;
+    };
+    const spoiled = [];
+    for (let n = 0; n < 9; n += 1) {
+      spoiled.push(await start('actors stuck'));
+      b.pool.replace(spoiled[n]!, 'its handler does not end');
+    }
+    await expect(start('actors stuck')).rejects.toMatchObject({ code: 'overloaded' });
+    await start('actors other');
+    b.pool.release(spoiled[0]!);
+    await b.clock.pass(1_000);
+    await start('actors stuck');
+    expect(b.pool.size).toBe(10);
+  });
+
   it('one that starts gets the place of an idle one, which ends for a job', async () => {
     const { b, asked, start, first } = await eight();
     first.rest();

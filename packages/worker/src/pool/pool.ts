@@ -306,7 +306,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (because === 'cannotStart') return this.#spawner.unavailable('No executor can be started.');
     const busy = maxBusy(this.#settings.limits);
     return this.#overloaded(
-      `Runs and catalogs have ${busy} busy processes on this node. Raise --executors, or add nodes.`,
+      `Queues, workflows or actors have ${busy} busy processes beside the executors of this node. Mend any handlers that never end, since each can leave one behind. Otherwise raise "executors", or add nodes.`,
     );
   }
 
