@@ -59,6 +59,8 @@ export const isCaption = (cells: Cells): boolean =>
   !matches(missingPattern, cells.name);
 
 function widthOf(value: string): number | undefined {
+  // IP addresses count as equally long.
+  if (/^\d{1,3}(\.[12]\d\d){3}$/.test(value)) return '255.255.255.255'.length;
   if (/^\(?\d+( \d{3})*\)?$|^\d+(\.\d{3}){3}$/.test(value)) return value.length;
   return /\d[.,]\d|^[-−–]\d/.test(value) ? 0 : undefined;
 }
