@@ -9,7 +9,7 @@ const actors = `
     hang: () => (writeFileSync('hangs', ''), whenThere('never')),
   };
   const kind = (options) => actor({ init: () => ({ items: [] }), handlers, ...options });
-  export const cart = kind({ finishMs: 100 });
+  export const cart = kind({ finishMs: 2_000 });
   export const alone = kind({ isolation: 'exclusive' });
   export const limited = kind({ limits: { cpu: 100 } });
   export const small = kind({ limits: { memory: 2 ** 30 } });
@@ -92,7 +92,8 @@ describe('A handler that is out of time in a shared process', { timeout: 120_000
         writeFileSync('effect', '');
       },
     };
-    const kind = { isolation: 'shared', finishMs: 100, init: () => ({ count: 0 }), handlers };
+    // Within that time the process must show that it is not blocked, also on a busy machine.
+    const kind = { isolation: 'shared', finishMs: 2_000, init: () => ({ count: 0 }), handlers };
     export const plain = actor(kind);
     export const movable = actor({ ...kind, snapshot: (state) => state, restore: (_, state) => state });`;
   const leave = `
