@@ -22,6 +22,7 @@ import type { Waiter } from './waiters.ts';
 import type { Spawned } from './spawn.ts';
 import type { TaskMessage } from '../contract/dispatch.ts';
 import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
+import { afterNotices } from '../wire/report.ts';
 import { isTooOld, announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { readEntries } from '../job/job-entries.ts';
@@ -540,7 +541,7 @@ export class ExecutorProcess implements PooledExecutor {
   #dispatch(events: ExecutorEvents, message: TaskMessage): void {
     if (message.type === 'notice' && this.#notices.add(message)) return;
     const ends = isEnd(message);
-    if (ends || message.type === 'answered' || (message.type === 'report' && message.is === 'lines'))
+    if (ends || message.type === 'answered' || (message.type === 'report' && message.detail === afterNotices))
       this.#notices.close(message.task);
     if (ends) this.#events.delete(message.task);
     try {

@@ -3,11 +3,13 @@
 /**
  * - `own`: the task is Muster's own traffic.
  * - `began`: it is the attempt `number` of the checkpoint `series`.
- * - `lines`: it has logged these lines last, which no notice brings.
+ * - `lines`: it has logged these lines last, which no notice brings. With the detail `afterNotices`, no notice follows.
  * - `failed`: the checkpoint has failed, however its task ends.
  * - `item`: an item of the batch has failed. `items`: `number` of them have succeeded.
  */
 export const reportKinds = ['own', 'began', 'lines', 'failed', 'item', 'items'] as const;
+
+export const afterNotices = 'after-notices';
 
 /** The details that the node needs to count and show failures, and cannot see in the end of a task. Fields that do not apply are empty. */
 export interface Report {

@@ -13,7 +13,7 @@ import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
 import type { FromExecutor, Last, Reply } from '../../wire/messages.ts';
 import type { Report } from '../../wire/report.ts';
-import { emptyReport } from '../../wire/report.ts';
+import { afterNotices, emptyReport } from '../../wire/report.ts';
 import { asNoJob, outside } from '../job-contexts.ts';
 import { endSpan, startSpan } from './task-span.ts';
 
@@ -269,7 +269,11 @@ export abstract class RunningTask implements HostedTask {
     if (this.state !== 'open' || this.#notices === undefined) return;
     const { hasDropped } = this.#notices;
     this.#notices.close();
-    if (hasDropped) this.report({ is: 'lines', lines: this.recentLines() });
+    if (hasDropped) this.#reportLastLines();
+  }
+
+  #reportLastLines(): void {
+    this.report({ is: 'lines', detail: afterNotices, lines: this.recentLines() });
   }
 
   /** Reports the end, once. Messages to actors outlive their job, so those whose blobs are being read leave first. */
@@ -287,7 +291,7 @@ export abstract class RunningTask implements HostedTask {
     const hasDropped = this.#notices?.hasDropped === true;
     if (this.state === 'open') this.#notices?.close();
     else this.#notices?.abort();
-    if (hasDropped && message.type === 'failed') this.report({ is: 'lines', lines: this.recentLines() });
+    if (hasDropped && message.type === 'failed') this.#reportLastLines();
     this.#reportPrinted();
     this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
     this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
