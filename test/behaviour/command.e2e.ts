@@ -1,10 +1,10 @@
 import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
-import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { spawnNode } from '../harness/child.ts';
+import { spawnNode, withoutSlowLoad } from '../harness/child.ts';
 import { beating, untilDead } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
@@ -25,9 +25,13 @@ const refusedStarts = fileURLToPath(new URL('../fixtures/cluster/refused-starts.
 /** What the command says to each of these lines, and its exit code. They share a process, whose start costs more than all of them. */
 async function refusals(lines: readonly (readonly string[])[]): Promise<{ errors: string; code: number }[]> {
   const words = [refusedStarts, command, JSON.stringify(lines)];
-  const child = spawnNode(words, { env: lab.env });
+  // With a pipe, the first refusal would have the process killed 5 s later, as one whose exit hangs.
+  const log = join(lab.dir, 'refusals.log');
+  const file = openSync(log, 'w');
+  const child = new Child(spawn(process.execPath, words, { env: lab.env, stdio: ['ignore', 'ignore', file] }));
+  closeSync(file);
   await within('all have been refused', 110_000, child.ended).finally(() => child.signal('SIGKILL'));
-  const parts = child.errors.split('\0');
+  const parts = readFileSync(log, 'utf8').split('\0').map(withoutSlowLoad);
   return lines.map((_, at) => ({ errors: parts[2 * at] ?? '', code: Number(parts[2 * at + 1]) }));
 }
 
