@@ -18,6 +18,8 @@ const sources = parts
   .filter((folder) => existsSync(join(root, folder)));
 const systems = ['test/long/systems.long.ts'];
 const sweeps = ['test/long/sweeps.long.ts'];
+/** They import sources, as unit tests do. */
+const onSources = ['test/long/batch.long.ts'];
 const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };
 const again = { env, testTimeout: 3_600_000 };
 
@@ -36,13 +38,14 @@ export default defineConfig({
           ...endToEnd,
           name: 'long',
           include: ['test/long/*.long.ts'],
-          exclude: [...systems, ...sweeps],
+          exclude: [...systems, ...sweeps, ...onSources],
           testTimeout: 3_600_000,
         },
       },
       ...['smoke', 'behaviour', 'faults', 'models', 'packaging', 'browser'].map((name) => ({
         test: { ...endToEnd, ...again, name, include: runInPart(`test/${name}`) },
       })),
+      unitTests({ name: 'sources', include: onSources, testTimeout: 3_600_000 }),
       unitTests({ ...again, name: 'unit', include: sources.flatMap(runInPart) }),
     ].slice(0, isLinux ? undefined : 1),
   },

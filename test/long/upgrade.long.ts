@@ -6,7 +6,6 @@ import { Lab } from '../harness/lab.ts';
 import { lacksRelease, lastRelease, ownBuild, releasedBuild } from '../harness/released-build.ts';
 import { Rolling } from '../harness/rolling.ts';
 import { expectUpgradeAndBack } from '../harness/upgrade.ts';
-import { until } from '../harness/wait.ts';
 
 /** Milliseconds after which no job of a killed service runs at a node that lives. */
 const bound = 6_000;
@@ -58,7 +57,9 @@ describe('The last release', () => {
       const { nodes: workers, services } = await Rolling.start(lab, { first: node, services: [build] });
       await services[0]?.round();
       services[0]?.signal('SIGKILL');
-      await until('no job of it runs', () => workers.every(({ running }) => running.length === 0), bound);
+      // The nodes themselves go on working off the queue.
+      const left = () => workers.flatMap(({ running }) => running).filter(({ job }) => job !== 'work.work-off');
+      await expect.poll(left, { timeout: bound }).toEqual([]);
       for (const worker of workers) worker.signal('SIGTERM');
       await Promise.all(workers.map((worker) => worker.gone('a node', 45_000)));
     }
