@@ -15,6 +15,12 @@ it.each([
   ['SELECT rank() OVER (ORDER BY k) FROM t', 'a window function'],
   ['SELECT sum(k) OVER w FROM t WINDOW w AS ()', 'a window function'],
   ['SELECT k FROM t WHERE k IN (/* all */ SELECT k FROM u)', 'a subquery'],
+  ['SELECT k FROM t WHERE k IN (SELECT k FROM json_each(?), u)', 'a subquery'],
+  ['SELECT k FROM t WHERE k IN (SELECT k FROM json_each(?) j JOIN u ON k = value)', 'a subquery'],
+  ['SELECT k FROM t WHERE k IN (SELECT value FROM json_each((SELECT ks FROM u)))', 'a subquery'],
+  ['SELECT k FROM t WHERE k IN (SELECT value FROM json_each(?) WHERE value IN (SELECT k FROM u))', 'a subquery'],
+  ['SELECT k FROM t WHERE k IN (SELECT value FROM json_each(?) WHERE key > 0 UNION ALL SELECT k FROM u)', 'a subquery'],
+  ['SELECT k FROM (SELECT value AS k FROM json_each(?)) LEFT JOIN t USING (k)', 'a subquery'],
   ['SELECT k FROM t UNION SELECT k FROM u', 'UNION'],
   ['(SELECT k FROM t) UNION (SELECT k FROM u)', 'a subquery'],
   ['SELECT k FROM t EXCEPT SELECT k FROM u', 'EXCEPT'],
@@ -28,6 +34,10 @@ it.each([
   'CREATE OR REPLACE VIEW v AS WITH x AS (SELECT k FROM t) SELECT k FROM x',
   'SELECT avg, "having", t.limit, \'(SELECT DISTINCT\' FROM t -- LIMIT 1',
   'SELECT k FROM t WHERE k IS NOT DISTINCT FROM n UNION ALL SELECT extract(year FROM made) FROM u',
+  'SELECT k FROM t WHERE k IN (SELECT value FROM json_each(?))',
+  'SELECT k FROM t WHERE k NOT IN (SELECT unnest(?::int[]))',
+  'SELECT k FROM t WHERE k = ANY(SELECT id FROM unnest(?::int[]) AS ids(id))',
+  'SELECT k FROM t WHERE EXISTS (SELECT 1 FROM json_each(t.tags) WHERE lower(value) = ?)',
 ])('The statement %s has no such form', (text) => {
   expect(formsIn(sql.raw(text))).toEqual([]);
 });

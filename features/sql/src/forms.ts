@@ -6,6 +6,16 @@ import { codeOf, type Sql } from './statement.ts';
 const unmergeable =
   'avg|mean|median|mode|mad|stddev\\w*|variance|var_pop|var_samp|corr|covar_\\w+|regr_\\w+|(?:approx_|reservoir_)?quantile\\w*|percentile\\w*|approx_count_distinct';
 
+/** Text that reads no table, with one level of parentheses at most. */
+const plainCharacter = String.raw`(?:(?!\b(?:from|select|table)\b)[^()])`;
+const plainText = String.raw`(?:${plainCharacter}|\(${plainCharacter}*\))*`;
+
+const elements = String.raw`(?:json_each|json_tree|unnest|generate_series|jsonb?_array_elements(?:_text)?)\s*\(${plainText}\)`;
+const alias = String.raw`\s*(?:as\s+)?\w+(?:\s*\([\w\s,]*\))?`;
+
+/** A condition on the elements of an array, as in `id IN (SELECT value FROM json_each(?))`. Other rows play no part in it. */
+const overElements = String.raw`(?<=\b(?:in|exists|any|all)\s*)\(\s*select\b${plainText}(?:from\s+${elements}(?:${alias})?\s*(?:\bwhere\b${plainText})?)?\)`;
+
 /** A pattern, and its name in the error. Without a name, the error shows the function that matched. */
 type Form = readonly [RegExp, string?];
 
@@ -16,7 +26,10 @@ const forms: readonly Form[] = [
   [/(?<!\.)\blimit\s*[\d?(]|\bfetch\s+(?:first|next)\b/, 'LIMIT'],
   [/(?<!\.)\boffset\s*[\d?]/, 'OFFSET'],
   [/(?:\)|\bnulls)\s*over\s*[\w("]/, 'a window function'],
-  [/\(\s*(?:select|with|from)\b(?!\s+(?:ordinality|time)\b)/, 'a subquery'],
+  [
+    new RegExp(String.raw`(?=\()(?!${overElements})\(\s*(?:select|with|from)\b(?!\s+(?:ordinality|time)\b)`),
+    'a subquery',
+  ],
   [/\bunion\b(?!\s+all\b|\s*\()/, 'UNION'],
   [/\bintersect\b/, 'INTERSECT'],
   [/\bexcept\b/, 'EXCEPT'],
