@@ -90,10 +90,9 @@ const processors = Math.max(2, availableParallelism() - 1);
  * These files wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
  * more of those at once would starve the other files.
  */
-const crowded = { ...endToEnd, maxWorkers: processors + 3, maxConcurrency: processors, sequence: { groupOrder: 2 } };
+const crowded = { ...endToEnd, maxWorkers: processors + 2, maxConcurrency: processors, sequence: { groupOrder: 2 } };
 
 const short = { maxWorkers: processors, sequence: { groupOrder: 0 } };
-const alone = { maxWorkers: 1, sequence: { groupOrder: 3 } };
 
 /** `npm test` runs the first two projects, and `npm run test:full` the others. */
 export default defineConfig({
@@ -115,7 +114,6 @@ export default defineConfig({
         },
       },
       { test: { ...crowded, name: 'browser', include: filesIn('browser') } },
-      { test: { ...endToEnd, ...alone, name: 'timing', include: filesIn('timing') } },
     ],
   },
 });

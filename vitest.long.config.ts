@@ -18,6 +18,7 @@ const sources = parts
   .filter((folder) => existsSync(join(root, folder)));
 const systems = ['test/long/systems.long.ts'];
 const sweeps = ['test/long/sweeps.long.ts'];
+const timing = ['test/timing/*.e2e.ts'];
 /** They import sources, as unit tests do. */
 const onSources = ['test/long/batch.long.ts'];
 const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };
@@ -33,6 +34,8 @@ export default defineConfig({
       { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 2 } } },
       // Alone too: they overload the machine on purpose, and the drains of other tests would miss their deadlines.
       { test: { ...endToEnd, name: 'sweeps', include: sweeps, sequence: { groupOrder: 1 } } },
+      // One file at a time: they hold the published bounds on time against a real clock, which only a quiet machine can do.
+      { test: { ...endToEnd, name: 'timing', include: timing, maxWorkers: 1, sequence: { groupOrder: 3 } } },
       {
         test: {
           ...endToEnd,

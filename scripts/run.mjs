@@ -310,7 +310,7 @@ if (!isBuilt) await build();
 if (task === 'start')
   await run(process.execPath, [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
 else if (task === 'test') await testProjects('unit', 'smoke');
-else if (task === 'test:full') await testProjects('unit-full', 'e2e', 'browser', 'timing');
+else if (task === 'test:full') await testProjects('unit-full', 'e2e', 'browser');
 else if (task === 'test:long') await run(...tool('vitest', 'run', '--config=vitest.long.config.ts', ...args));
 else if (task === 'check') await check();
 else if (task === 'pack') await pack();

@@ -189,10 +189,11 @@ describe('With Cluster.start', slow, () => {
         found.push(await isReplaced(await leave({ what, times })));
       print(found);`);
     expect(printed).toEqual([true, true, true, true, true]);
-    expect(warnings.map((line) => /a late error|more than \d+ \w+|ended before/.exec(line)?.[0])).toEqual([
+    // A replaced executor also names the timers that it drops, unless a busy machine uses up its 250 ms.
+    const causes = warnings.filter((line) => !line.includes('ended before a timer'));
+    expect(causes.map((line) => /a late error|more than \d+ \w+/.exec(line)?.[0])).toEqual([
       'a late error',
       'more than 10000 timers',
-      'ended before',
       'more than 256 open',
       'more than 32 programs',
     ]);

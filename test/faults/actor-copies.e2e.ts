@@ -184,39 +184,35 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     expect(said.filter((line) => !/^a queue cannot be reached .*overall timeout/.test(line))).toEqual([]);
   });
 
-  it(
-    'hand over their actors when they close, without an error, and none to a copy that does no work',
-    { tags: 'long' },
-    async () => {
-      const { start, said, file } = await service();
-      const [web, a, b] = [await start('web', { work: false }), await start('a'), await start('b')];
-      const key = await keyAt(web, 'account', 'a');
-      expect(new Set(await callAll(a, 'tally', 'where'))).toEqual(new Set('ab'));
-      const added = await Promise.all(keys.map(() => web.queue('mails', patience).add('whoami', undefined)));
-      expect(await Promise.all(added.map((job) => job.result()))).not.toContain('web');
+  it('hand over their actors when they close, without an error, and none to a copy that does no work', async () => {
+    const { start, said, file } = await service();
+    const [web, a, b] = [await start('web', { work: false }), await start('a'), await start('b')];
+    const key = await keyAt(web, 'account', 'a');
+    expect(new Set(await callAll(a, 'tally', 'where'))).toEqual(new Set('ab'));
+    const added = await Promise.all(keys.map(() => web.queue('mails', patience).add('whoami', undefined)));
+    expect(await Promise.all(added.map((job) => job.result()))).not.toContain('web');
 
-      const held = web.actor('account', key).call('hold', { began: file('began'), until: file('go') });
-      await expect.poll(() => existsSync(file('began')), patience).toBe(true);
-      const waiting = b.actor('account', key).call('where');
-      let [rounds, isOver] = [0, false];
-      const load = (async () => {
-        for (const isOn = (): boolean => !isOver; isOn();) {
-          rounds += 1;
-          expect(await callAll(web, 'tally', 'add')).toEqual(keys.map(() => rounds));
-        }
-      })();
-      const closed = a.close();
-      // Only the actor with the running handler waits for it.
-      await expect.poll(async () => new Set(await callAll(web, 'tally', 'where')), patience).toEqual(new Set('b'));
-      writeFileSync(file('go'), '');
-      expect([await held, await waiting]).toEqual(['a', expect.stringMatching(/^[ab]$/)]);
-      await closed;
-      isOver = true;
-      await load;
-      expect(new Set(await callAll(web, 'account', 'where'))).toEqual(new Set('b'));
-      expect([readFileSync(file('began'), 'utf8'), said]).toEqual(['a\n', []]);
-    },
-  );
+    const held = web.actor('account', key).call('hold', { began: file('began'), until: file('go') });
+    await expect.poll(() => existsSync(file('began')), patience).toBe(true);
+    const waiting = b.actor('account', key).call('where');
+    let [rounds, isOver] = [0, false];
+    const load = (async () => {
+      for (const isOn = (): boolean => !isOver; isOn();) {
+        rounds += 1;
+        expect(await callAll(web, 'tally', 'add')).toEqual(keys.map(() => rounds));
+      }
+    })();
+    const closed = a.close();
+    // Only the actor with the running handler waits for it.
+    await expect.poll(async () => new Set(await callAll(web, 'tally', 'where')), patience).toEqual(new Set('b'));
+    writeFileSync(file('go'), '');
+    expect([await held, await waiting]).toEqual(['a', expect.stringMatching(/^[ab]$/)]);
+    await closed;
+    isOver = true;
+    await load;
+    expect(new Set(await callAll(web, 'account', 'where'))).toEqual(new Set('b'));
+    expect([readFileSync(file('began'), 'utf8'), said]).toEqual(['a\n', []]);
+  });
 
   it('hold the messages to each other while the database restarts', { tags: 'long' }, async () => {
     const server = await startPostgres();

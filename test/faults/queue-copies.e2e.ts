@@ -20,7 +20,6 @@ async function startCopy(kind: string, url: string, module = 'copies') {
 
 it.skipIf(lacksPgBouncer())(
   'Two copies that share only PostgreSQL behind PgBouncer have one queue and the same actors, and one continues without the other',
-  { tags: 'long' },
   async () => {
     const bouncer = await startPgBouncer(await lazyServer());
     onTestFinished(() => bouncer.stop());
