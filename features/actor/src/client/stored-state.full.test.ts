@@ -269,11 +269,13 @@ describe('A named property of an array in a snapshot', () => {
     expect(await scene.outcome(send(add).catch(String))).toContain('state.total cannot be saved');
   });
 
-  it('does not keep a stored actor from starting', async () => {
+  it('is refused if only `migrate` makes it, and the stored state waits for code that keeps it', async () => {
     const { run, restart } = await started({ init: () => [] });
     await run((state) => (state as unknown as List).push(3));
     await restart({ init: () => [], version: 2, migrate: totalled });
-    expect([await run(total), await run((state) => (state as unknown as List).push(4))]).toEqual([3, 2]);
+    expect(await run(total)).toContain('state.total cannot be saved');
+    await restart({ ...deriving, version: 2, migrate: totalled });
+    expect([await run(total), await run(add)]).toEqual([3, 6]);
   });
 
   it.each([

@@ -6,7 +6,7 @@ import type { ValueCodec } from '@muster/rexi';
 import { ClusterError, largeMemory } from '@muster/rexi';
 import { maxListBytes } from '../agent/journal/journal-entry.ts';
 import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
-import { withLinks, withVersion } from '../agent/journal/state-version.ts';
+import { readStored, withLinks, withVersion } from '../agent/journal/state-version.ts';
 import type { ActorOptions } from '../define/actor.ts';
 import { addedNaN, fieldWithoutFirstValue, lackedField } from './added-field.ts';
 import { Checkpoint } from './checkpoint.ts';
@@ -52,7 +52,7 @@ export class StoredState {
   #isNew = false;
   /** Earlier releases have stored references that a restart ends. Those must not fail later messages. */
   #oldRefs: ReadonlySet<string> | undefined;
-  /** The start of a stored actor has made stray properties, or `restore` would. Those must not fail messages. */
+  /** `restore` has made stray properties, or would make them. Those must not fail messages. */
   #allowsStrays = false;
   readonly #rehearse: (saved: unknown) => unknown;
   readonly #codec: ValueCodec;
@@ -91,12 +91,18 @@ export class StoredState {
     const { bytes } = this;
     this.#isNew = bytes.length === 0;
     const packed = this.pack(state);
-    if (this.#isNew) this.#refuseStrays(state, packed);
+    if (this.#isNew || this.#isMigrated) this.#refuseStrays(state, packed);
     else this.#allowsStrays = packed.stray !== undefined;
     if (packed.passing.length > 0) this.#oldRefs = new Set(packed.passing);
     const seen = packed.bytes.equals(bytes) ? bytes : packed.bytes;
     this.#now = this.#saved = { bytes, seen, checkpoint: this.#checkpoint(state, packed) };
     return packed;
+  }
+
+  /** Whether `migrate` has made the state. It does not run again once that is saved, unlike `restore`. */
+  get #isMigrated(): boolean {
+    const { migrate, version = 1 } = this.#options;
+    return migrate !== undefined && readStored(this.bytes).version < version;
   }
 
   /** Makes the result of `init` count as a change, since it may differ next time. */
