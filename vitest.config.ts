@@ -90,7 +90,7 @@ const processors = Math.max(2, availableParallelism() - 1);
  * These files wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
  * more of those at once would starve the other files.
  */
-const crowded = { ...endToEnd, maxWorkers: processors + 2, maxConcurrency: processors, sequence: { groupOrder: 2 } };
+const crowded = { ...endToEnd, maxWorkers: processors + 1, maxConcurrency: processors, sequence: { groupOrder: 2 } };
 
 const short = { maxWorkers: processors, sequence: { groupOrder: 0 } };
 
