@@ -9,7 +9,7 @@ import { told } from './durable-scene.ts';
 import { InProcess } from './in-process.ts';
 
 type LogStore = FragileLogs['store'];
-export type Place = 'a shared store' | 'the nodes';
+export type Place = 'a shared store' | 'the nodes' | 'one directory';
 export const places: readonly Place[] = ['a shared store', 'the nodes'];
 export type CartContext = MessageContext<unknown>;
 
@@ -44,10 +44,16 @@ export class LivesScene {
   }
 
   async node(id: string, module: object): Promise<MemoryNode> {
-    const logs =
-      this.#stores.get(id) ?? (this.#place === 'the nodes' ? namedLogs(this.world.clock) : this.shared.store);
+    const logs = this.#stores.get(id) ?? this.#storeOfNewNode();
     this.#stores.set(id, logs);
     return this.world.node(id, {}, { module, logs });
+  }
+
+  #storeOfNewNode(): LogStore {
+    if (this.#place === 'a shared store') return this.shared.store;
+    if (this.#place === 'the nodes') return namedLogs(this.world.clock);
+    const [directory] = this.#stores.values();
+    return directory ?? Object.assign(namedLogs(this.world.clock), { reach: 'machine' });
   }
 
   /** Default: a service that knows all nodes. */

@@ -224,6 +224,19 @@ it('A node removes the blank logs that its earlier process has left', async () =
   expect(Object.keys(await scene.stored())).toEqual(['cart/written']);
 });
 
+it("Nodes that share a directory leave each other's blank logs alone, and remove their own", async () => {
+  const scene = new LivesScene('one directory');
+  const cluster = await scene.start({ cart: cartOf({ idleMs: 60_000 }) });
+  const callAll = (handler: string, keys: readonly string[]) =>
+    scene.outcome(Promise.all(keys.map((key) => cluster.actor('cart', key).call(handler, 1))));
+  const [written, read] = [Array.from('abcdef'), Array.from('ghijkl')];
+  await callAll('items', [...written, ...read]);
+  await scene.pass(50_000);
+  expect(await callAll('add', written)).toEqual(written.map(() => [1]));
+  await scene.pass(60_000);
+  expect(Object.keys(await scene.stored()).toSorted()).toEqual(written.map((key) => `cart/${key}`));
+});
+
 it.each([
   ['gives the same state', (items?: unknown[]) => items ?? [], false],
   ['gives another state', () => ['other'], true],

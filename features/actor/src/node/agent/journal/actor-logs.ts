@@ -52,6 +52,8 @@ export class ActorLogs {
   readonly roster: StoredRoster;
   /** Whether other nodes can use the same logs. */
   readonly isShared: boolean;
+  /** Whether no other node can have the store open. Nodes of one machine may share a directory that they were given. */
+  readonly isAlone: boolean;
   /** Whether the logs outlive the node, and it remembers where they are. */
   readonly lasts: boolean;
   readonly vanished: VanishedLogs;
@@ -80,6 +82,7 @@ export class ActorLogs {
     this.roster = new StoredRoster(node);
     this.vanished = new VanishedLogs(node);
     this.isShared = 'kind' in config ? isSharedKind(config.kind) : config.reach === 'network';
+    this.isAlone = 'kind' in config ? config.kind === 'memory' || config['alone'] === true : config.reach === 'process';
     this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
     if ('kind' in config && config.kind === 'postgres')
       this.activationLimiter = new ActivationLimiter(startsPerConnection * Number(config['connections'] ?? 4));

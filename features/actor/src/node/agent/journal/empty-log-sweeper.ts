@@ -3,7 +3,7 @@
 import type { Log } from '@muster/log';
 import type { Clock, Timer } from '@muster/rexi';
 import type { ActorLogs } from './actor-logs.ts';
-import { entryKinds } from './journal-entry.ts';
+import { entryKinds, writerOf } from './journal-entry.ts';
 import { newestOf, withLog } from './whole-log.ts';
 
 export interface EmptyLogSweeperOptions {
@@ -101,7 +101,7 @@ export class EmptyLogSweeper {
   async #check(actor: string): Promise<void> {
     const { logs, isLive } = this.#options;
     const remove = async (): Promise<void> => {
-      this.#suspects.delete(actor);
+      const wasSuspect = this.#suspects.delete(actor);
       if (!(await logs.has(actor))) return;
       const store = await logs.store();
       await withLog(store, actor, async (log) => {
@@ -110,10 +110,17 @@ export class EmptyLogSweeper {
         // actor back.
         if (end === undefined || (await (await logs.given()).replacedBy(actor)).length > 0) return;
         if (isLive(actor)) this.suspect(actor);
-        // Nodes of one machine may share a directory.
-        else await (log.fence?.()?.removeAt(end) ?? store.remove(actor));
+        else if (logs.isAlone || (await this.#wasLastHere(log, wasSuspect)))
+          await (log.fence?.()?.removeAt(end) ?? store.remove(actor));
       });
     };
     await logs.locks.take(actor, remove).catch(() => undefined);
+  }
+
+  /** If not, the actor may be running on another node that shares the directory. A deletion does not name its node. */
+  async #wasLastHere(log: Log, wasSuspect: boolean): Promise<boolean> {
+    const newest = await newestOf(log);
+    const writer = newest && writerOf(newest.value);
+    return writer === undefined ? wasSuspect : writer === this.#options.logs.node;
   }
 }
