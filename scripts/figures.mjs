@@ -16,7 +16,7 @@ const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
 const head = `# All figures
 
 \`npm run figures\` measures and writes this page. [Figures](../../docs/reference/figures.md) says how to read it. A ratio of 2 means that Muster is twice as
-good, whether more is better or less. \`npm run bench\` also shows the memory store, \`exists\` and \`evict\`, and each query of TPC-H.
+good, whether more is better or less. \`npm run bench\` also shows CPU times, each query of TPC-H, and more sizes and calls of the stores.
 
 Many results are not for default jobs, but for another [isolation](../../docs/guides/isolation.md):
 
@@ -118,12 +118,22 @@ function verdict(ratio) {
 }
 
 /** Results that say little beside their neighbours. Only `npm run bench` shows them. */
-const details =
-  /^\| `(?:queries\/(?:tpch|statement\/(?:ten|tpch|one-node))\/q\d|store\/(?:memory|\w+\/exists|\w+\/evict)\/).*\n/gm;
+const details = [
+  /^queries\/(tpch|statement\/(ten|tpch|one-node))\/q\d/,
+  /^store\/(memory|\w+\/exists|\w+\/evict)\//,
+  /^store\/.*(\/100B|\/x64|batch-64x10KB)/,
+  /^batch\/.*4units/,
+  // Exchanges and the start have no other figure for their speed or cost.
+  /^(?!start\/|.*\/exchange\/).*\/(processor|processor-time|cpu)$/,
+];
+
+function withoutDetails(text) {
+  return text.replaceAll(/^\| `(.+?)` .*\n/gm, (row, name) => (details.some((one) => one.test(name)) ? '' : row));
+}
 
 function write(page) {
   const body = known.flatMap((one) => (page.has(one) ? [`## ${one}\n\n${entryLine(one)}\n\n${page.get(one)}\n`] : []));
-  writeFileSync(path, head + body.join('\n').replaceAll(details, ''));
+  writeFileSync(path, head + withoutDetails(body.join('\n')));
   const table = /^\| \| entry \| Muster .*(?:\n\|.*)*/m;
   writeFileSync(readme, readFileSync(readme, 'utf8').replace(table, headlineTable()));
 }
