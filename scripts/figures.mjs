@@ -16,14 +16,10 @@ const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
 const head = `# All figures
 
 \`npm run figures\` measures and writes this page. [Figures](../../docs/reference/figures.md) says how to read it. A ratio of 2 means that Muster is twice as
-good, whether more is better or less. \`npm run bench\` also shows CPU times, each query of TPC-H, and more sizes and calls of the stores.
+good, whether more is better or less. \`npm run bench\` also shows CPU times, each query of TPC-H, and more sizes and settings.
 
-Many results are not for default jobs, but for another [isolation](../../docs/guides/isolation.md):
-
-- \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, by \`scatter\`
-  without \`processes\` or \`exclusive\`.
-- Functions with \`shared\` are used by results with \`shared\` in their name, \`scatter/…/processes\`,
-  \`call/64-in-flight\`, the calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
+These results are for functions with the [isolation](../../docs/guides/isolation.md) \`shared\`, which is not the default: those with \`shared\` in their name,
+\`scatter/…/processes\`, \`call/64-in-flight\`, the calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
 
 \`guides\` has short rounds, in which Muster's code is still being compiled.
 
@@ -119,10 +115,23 @@ function verdict(ratio) {
 
 /** Results that say little beside their neighbours. Only `npm run bench` shows them. */
 const details = [
+  /^(actors|call)\/.*\/p99$/,
+  /^actors\/many\/./,
+  /^batch\/(.*(4units|300MB)|catalog\/10$|clear|list)/,
+  /^distance\/(20ms\/|.*\/100B|.*\/1MBps)/,
+  /^executors\/beside-kill/,
+  /^fairness\/1-in-flight/,
+  /^gather\/(hedged\/|.*\/extra|.*\/p50|memory-512)/,
+  /^ordinary\/(compute-30ms|floats-1MB|shared-wait-20ms|.*\/processes$)/,
+  /^ordinary\/((?!idle|tiny).*\/local|(bytes-100KB|bytes-30MB|text-1MB)\/start)\/memory/,
   /^queries\/(tpch|statement\/(ten|tpch|one-node))\/q\d/,
-  /^store\/(memory|\w+\/exists|\w+\/evict)\//,
-  /^store\/.*(\/100B|\/x64|batch-64x10KB)/,
-  /^batch\/.*4units/,
+  /^queries\/statement\/exchange\/.*\/(busiest-bytes|through-service)/,
+  /^rows\/.*4node/,
+  /^store\/(memory|multi|ref|\w+\/exists|\w+\/evict)\//,
+  /^store\/(.*(\/100B|\/x64|batch-64x10KB)|(lmdb|redis|nats|s3)\/.*1MB)/,
+  /^stream\/(by-reference\/|overrun\/|dispatch\/100KB)/,
+  // Inline jobs are off by default.
+  /\/inline\/|^scatter\/\d+$/,
   // Exchanges and the start have no other figure for their speed or cost.
   /^(?!start\/|.*\/exchange\/).*\/(processor|processor-time|cpu)$/,
 ];
