@@ -55,13 +55,12 @@ function message(type: MessageType, source: string): string {
   return `#### ${tag} \`${type}\`: ${lane}, from ${whom}${when}\n\n${says}\n\n${fieldsOf(rows)}`;
 }
 
-/** A table, or one line if no field needs an explanation. */
+/** A list, or one line if no field needs an explanation. */
 function fieldsOf(rows: readonly { name: string; wire: string; meaning: string }[]): string {
   if (rows.length === 0) return 'No fields.';
   if (rows.every(({ meaning }) => meaning === ''))
     return `Fields: ${rows.map(({ name, wire }) => `${name} (${wire})`).join(', ')}.`;
-  const lines = rows.map(({ name, wire, meaning }) => `| ${name} | ${wire} | ${meaning} |`);
-  return ['| field | on the wire | meaning |', '| --- | --- | --- |', ...lines].join('\n');
+  return rows.map(({ name, wire, meaning }) => `- ${name} (${wire})${meaning && `: ${meaning}`}`).join('\n');
 }
 
 /** Uses the names that section 4 defines for the most frequent layouts. */
