@@ -112,15 +112,19 @@ export const steps: Readonly<Record<string, Step>> = {
       for (const { ledger } of plain) ledger.acknowledged.clear();
       if (weekCluster.store !== undefined) return;
       const refused: string[] = [];
+      const emptied: string[] = [];
       await service.each(async (user, name) => {
         if (!(await user.isRefused(`give-up ${id}`))) return;
         if ((user.node ?? id) !== id) throw new ChaosError(`It is refused, although its state was not on ${id}.`);
         refused.push(name);
+        // A plain actor may continue from a copy that a move has left, which has the numbers of its user. So that user stays.
+        if (user.isPlain) return;
+        emptied.push(name);
         await user.close();
       });
       tell(`refused by name: ${refused.join(', ')}`);
       await weekCluster.muster('actors', 'give-up', id);
-      await service.open(refused);
+      await service.open(emptied);
     },
   },
 
