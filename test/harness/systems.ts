@@ -150,7 +150,10 @@ async function startWine(dir: string): Promise<System> {
     // Those of the npm that has started the tests name paths of Linux.
     ...Object.fromEntries(Object.keys(process.env).flatMap((name) => (/^npm_|^INIT_CWD$/.test(name) ? [[name]] : []))),
   } as Variables;
-  const wine = (...words: string[]): Run => underWine(dir, words, variables);
+  const inWorkspace = { ...variables, NODE_OPTIONS: '--import=file:///M:/test/fixtures/systems/real-paths.mjs' };
+  function wine(...first: string[]): Run {
+    return (cwd, ...words) => underWine(dir, first, cwd === root ? inWorkspace : variables)(cwd, ...words);
+  }
   const close = async (): Promise<void> => void (await tellServer(dir, '-k', variables));
   try {
     await wine('winecfg')(dir, '-v', 'win10');
