@@ -28,7 +28,7 @@ export class Leader {
    */
   resending<T>(send: (copy: number) => Promise<T>, signal?: AbortSignal, isLookup: boolean = false): Promise<T> {
     const { clock, timeout, isInCluster } = this.#nats;
-    if (!isInCluster) return send(0);
+    if (!isInCluster && !isLookup) return send(0);
     const until = clock.now() + timeout;
     let [copies, isOver] = [0, false];
     let timer: Timer | undefined;
@@ -58,7 +58,7 @@ export class Leader {
         later(askMs, ask);
         this.#info().then(
           ({ cluster }) => {
-            if (!cluster?.leader || copy !== copies || overtaken === copy) return;
+            if ((isInCluster && !cluster?.leader) || copy !== copies || overtaken === copy) return;
             overtaken = copy;
             // A leader answers questions sooner than it stores.
             later(askMs * 2 ** (copy - 1), attempt);
@@ -82,7 +82,10 @@ export class Leader {
     return this.resending(() => this.#nats.ask(question));
   }
 
-  /** Looks for a stream that may not exist, and then has no leader to wait for. */
+  /**
+   * Looks for a stream that may not exist, and then has no leader to wait for. A single server is asked again too: after its
+   * start, nats-server 2.9 can drop its answers to the first requests of an account if they come at once.
+   */
   find(): Promise<StreamInfo> {
     return this.resending(() => this.#nats.ask(({ streams }) => streams.info(this.#stream)), undefined, true);
   }

@@ -16,6 +16,19 @@ it('A missing stream is created although its cluster never answers the first loo
   expect(await afterTwoSeconds(streams, config)).toBe(stream);
 });
 
+it.for(['missing', 'there'])(
+  'A stream that is %s opens although a single server that has just started never answers the first lookup',
+  async (state) => {
+    const config = { name: 'one', subjects: ['one'], num_replicas: 1 };
+    const stream = { config };
+    const info = vi.fn<() => Promise<unknown>>();
+    if (state === 'there') info.mockResolvedValue(stream);
+    else info.mockRejectedValue({ code: 10_059 });
+    const streams = { info: info.mockReturnValueOnce(new Promise(() => {})), add: () => Promise.resolve(stream) };
+    expect(await afterTwoSeconds(streams, config)).toBe(stream);
+  },
+);
+
 it('A new stream is found if its cluster creates it, but never says so', async () => {
   const config = { name: 'one', subjects: ['one'], num_replicas: 3 };
   const stream = { config, cluster: { leader: 'a' } };
@@ -37,10 +50,15 @@ it('A stream that another process creates at the same moment is found, although 
   expect(await afterTwoSeconds(streams, config)).toBe(stream);
 });
 
-async function afterTwoSeconds(streams: object, config: object): Promise<unknown> {
-  const clock = virtualClock();
-  const nats = { clock, timeout: 10_000, isInCluster: true, ask: (use: (api: object) => unknown) => use({ streams }) };
-  const found = haveStream(nats as never, { config, replicas: 3, padding: { fit() {} } } as never);
+async function afterTwoSeconds(streams: object, config: { num_replicas: number }): Promise<unknown> {
+  const [clock, replicas] = [virtualClock(), config.num_replicas];
+  const nats = {
+    clock,
+    timeout: 10_000,
+    isInCluster: replicas > 1,
+    ask: (use: (api: object) => unknown) => use({ streams }),
+  };
+  const found = haveStream(nats as never, { config, replicas, padding: { fit() {} } } as never);
   await clock.pass(2_000);
   return Promise.race([found, Promise.resolve('waiting')]);
 }
