@@ -40,6 +40,11 @@ it('Each file that asks for rounds or has a long test is in the long run', () =>
   expect(asking).not.toEqual([]);
 });
 
+it('Each file that CI leaves to the night is one of the full tier', () => {
+  const nightly = readFileSync(join(root, '.ci/nightly-files.txt'), 'utf8').trim().split('\n');
+  expect(short).toEqual(expect.arrayContaining(nightly));
+});
+
 it('Each package has the targets by which nx checks it', () => {
   const described = all.filter((file) => /^(libs|packages|features|tools|apps)\/[^/]+\/package\.json$/.test(file));
   expect(described).not.toEqual([]);
