@@ -114,7 +114,8 @@ export async function client(options) {
     if (!tables.has(count)) tables.set(count, filled(count));
     const { batches, memory } = await /** @type {ReturnType<typeof filled>} */ (tables.get(count));
     const claim = async () => (await batches.claim(['a', 'b'], 2, { task: 'bench' }))?.release();
-    return { ...(await repeat(ms, 1, claim)), memory };
+    // A small catalog takes less memory than two collections differ by.
+    return { ...(await repeat(ms, 1, claim)), ...(count >= 1_000_000 && { memory }) };
   }
 
   return {
