@@ -183,15 +183,20 @@ describe('tables of files', () => {
     expect([await rows.toArray(), rows.plan?.way]).toEqual([[{ n: 120_000, torn: 0 }], 'shards']);
   });
 
-  it('reads one large Parquet file on every node', async () => {
+  async function writeLarge(): Promise<void> {
     const one = await (await DuckDBInstance.create()).connect();
     await one.run(`COPY (SELECT range AS n, hash(range) AS h FROM range(2_000_000)) TO '${folder}/large.parquet'`);
+  }
+
+  it('reads one large Parquet file on every node', async () => {
+    await writeLarge();
     const rows = query(cluster, sql`SELECT count(h) AS rows, sum(n) AS sum FROM large`, { explain: true });
     expect(await rows.toArray()).toEqual([{ rows: 2_000_000n, sum: 1_999_999_000_000n }]);
     expect(new Set(rows.plan?.queries[0]?.shards.map(({ node }) => node))).toEqual(new Set(['a', 'b']));
   });
 
   it('lets another node read the share of one that is lost, or does not see the files', { tags: 'long' }, async () => {
+    await writeLarge();
     const env = { ...lab.env, FILES: folder };
     const [blind, lost] = await Promise.all([lab.node('blind', { jobs }), lab.node('lost', { jobs, env })]);
     const all = await lab.cluster([addresses[0] as string, blind.address, lost.address]);
