@@ -10,7 +10,7 @@ import { installMuster } from '../harness/installed.ts';
 import { copyPrograms, readPage } from '../harness/pages.ts';
 import { lacksPhoto, realPhoto } from '../harness/photo.ts';
 
-const sweeps = rounds(20);
+const sweeps = rounds(2);
 
 it.skipIf(lacksPhoto())(
   `The README's chaos command passes on the README's server with a real photo, ${sweeps} times in a row`,

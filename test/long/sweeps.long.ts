@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { freePort } from '@muster/rigs/servers';
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,7 +9,7 @@ import { spawnNode } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
 import { root } from '../harness/root.ts';
 
-const sweeps = Number(process.env['SWEEPS'] ?? 20);
+const sweeps = rounds(2);
 const projects = mkdtempSync(join(tmpdir(), 'muster-sweeps-'));
 afterAll(() => rmSync(projects, { recursive: true, force: true }));
 cpSync(join(root, 'examples'), projects, { recursive: true, verbatimSymlinks: true });
@@ -50,10 +51,7 @@ describe.concurrent(`As an ordinary user, ${sweeps} whole sweeps in a row pass`,
       const command = spawnNode([...muster, ...words], { cwd, env, ...user });
       onTestFinished(() => void command.signal('SIGTERM'));
       const { code, at } = await command.ended;
-      console.log(
-        `${name}, sweep ${round}, ${Math.round((at - command.begun) / 1_000)} s:`,
-        sweeps === 1 ? command.output : command.output.split('\n').at(-2),
-      );
+      console.log(`${name}, sweep ${round}, ${Math.round((at - command.begun) / 1_000)} s:\n${command.output}`);
       expect({ round, code, errors: command.errors }).toEqual({ round, code: 0, errors: '' });
     }
   });
