@@ -95,7 +95,10 @@ export function samplesFor(kind: string): Sample[] {
   return [
     ...shared,
     { ...number('amount', '', '0 | 0.1 | 0.10 | 1.5 | 0.123456789'), types: ['numeric', 'DECIMAL(38, 9)'] },
-    text('spoken', lacksIcu() ? 'text' : 'text COLLATE "en-US-x-icu"', words),
+    {
+      ...text('spoken', '', words),
+      types: lacksIcu() ? ['text', 'VARCHAR'] : ['text COLLATE "en-US-x-icu"', 'VARCHAR COLLATE en'],
+    },
     text('padded', 'char(6)', words),
     text('blind', 'citext'),
     time('seen', 'timestamptz', [...times, ...shifted, ...endless]),
