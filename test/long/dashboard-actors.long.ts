@@ -20,7 +20,7 @@ type Step = readonly [address: string, text: string];
 
 const ofActors: readonly Step[] = [
   ['actors', 'cart/10099'],
-  ['actors?page=cart/19899', 'cart/19999'],
+  ['actors?page=100', 'cart/19999'],
   ['actors?search=17777', 'cart/17777'],
   ['actors?search=55', 'cart/10055'],
 ];
