@@ -46,7 +46,9 @@ it.skipIf(lacksBrowser)(
   async () => {
     const project = operatedProject();
     const { url } = await startOperated(project, fill);
-    const command = project.node([join(root, 'lib/cli/bin/muster.js'), 'dashboard', '--listen', '127.0.0.1:0']);
+    // Only those who see keys can filter by one.
+    const words = ['dashboard', '--listen', '127.0.0.1:0', '--show-job-data'];
+    const command = project.node([join(root, 'lib/cli/bin/muster.js'), ...words]);
     const outside = await until('the command listens', () => /http\S+/.exec(command.output)?.[0], 60_000);
     const browser = await startBrowser();
     onTestFinished(() => browser.close());
