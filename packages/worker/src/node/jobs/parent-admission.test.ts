@@ -145,7 +145,10 @@ describe('Calls of a job that has had children', () => {
         await node.run(3_000_000);
         expect([node.failures, node.left]).toEqual([[], 0]);
       }),
-      { numRuns: rounds(30, 3) },
+      {
+        numRuns: rounds(30, 4),
+        examples: [[{ count: 17, levels: ['other', 'parent', 'parent'], width: 1, ms: 0, loads: 1_500 }]],
+      },
     );
   }, 120_000);
 

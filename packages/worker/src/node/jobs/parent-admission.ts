@@ -178,6 +178,8 @@ export class ParentAdmission {
     const calls = this.#callsOf(job);
     if (calls === undefined) return;
     this.#parents.add(job);
+    // The time for which it has waited for a process does not show that it needs a child that is held back.
+    if (job === this.#chain) this.#passedAt = this.#options.clock.now();
     if (this.#releasedChildren.delete(job)) this.#wakeSoon();
     if (this.#children.has(job)) return;
     calls.running.add(job);
